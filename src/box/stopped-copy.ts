@@ -22,6 +22,8 @@ export interface StoppedCopy extends Pick<BoxContext, 'environment' | 'folder'>,
   signal: AbortSignal
 }
 
+type StoppedBox = Pick<StoppedCopy, 'access' | 'signal'>
+
 const localShell = ({ environment, signal }: StoppedCopy, cwd: string): Shell => ({
   open: ([program = '', ...words]) => Promise.resolve(channelOf(spawn(program, words, { cwd, env: environment }))),
   folder: null,
@@ -30,7 +32,7 @@ const localShell = ({ environment, signal }: StoppedCopy, cwd: string): Shell =>
 })
 
 /** Fetches `top` and what its links lead to. Links are created last and point into the mirror, so none reaches this machine's files. */
-const mirror = async ({ access, signal }: StoppedCopy, root: string, top: string, workFolder: string): Promise<void> => {
+const mirror = async ({ access, signal }: StoppedBox, root: string, top: string, workFolder: string): Promise<void> => {
   const [{ readArchive }, { extract }] = await Promise.all([import('../providers/docker/enter.ts'), import('tar')])
   const links = new Map<string, string>()
   const fetched: string[] = []
@@ -74,6 +76,20 @@ const mirror = async ({ access, signal }: StoppedCopy, root: string, top: string
   for (const [path, target] of links) {
     const link = join(root, path)
     if (existsSync(dirname(link)) && !lstatSync(link, { throwIfNoEntry: false })) symlinkSync(join(root, target), link)
+  }
+}
+
+/** Calls `read` with a local path that has the folder's files. That path does not exist if the box has no such folder. */
+export const withStoppedFolder = async <T>(box: StoppedBox, folder: string, read: (local: string) => T): Promise<T> => {
+  if (box.access.kind !== 'docker') return read(folder)
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'leasehold-copy-')))
+  try {
+    await mirror(box, root, folder, folder)
+    return read(join(root, folder))
+  } catch (error) {
+    throw new BoxError('transfer_failed', messageOf(error).replaceAll(root, ''))
+  } finally {
+    rmSync(root, { recursive: true, force: true })
   }
 }
 

@@ -2,10 +2,12 @@
 import { type Command, Option } from 'commander'
 import { counted } from '../lib/counted.ts'
 import type { Settings } from '../model/settings/config.ts'
-import type { CleanupReport, CleanupRow } from '../model/direct/cleanup.ts'
+import { type CleanupReport, type CleanupRow, waitText } from '../model/direct/cleanup.ts'
 import { act, type Cli } from './support/cli.ts'
+import { agrees } from './support/confirm.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
+import type { Direct } from '../leasing/direct/types.ts'
 import { proofMs } from '../leasing/release.ts'
 import { findCoordinator, readAdminToken, autoCleanupMs } from '../leasing/session.ts'
 import { printable } from './output/text.ts'
@@ -14,12 +16,14 @@ export const define = (command: Command, cli: Cli): void => {
   command
     .description(
       'Delete direct boxes that have expired according to their labels, and finish interrupted creates and removals. ' +
+        'In a terminal, it asks before it deletes boxes that still wait, such as the stopped box of a work tree. ' +
         'A box without a matching claim on this machine is only reported, unless --adopt-expired is given. If a coordinator is configured, pass --direct.',
     )
     .option('--provider <provider>', 'only this provider (default: all providers used from this machine)')
     .option('--adopt-expired', 'also adopt and delete expired boxes that other machines created; on a fresh machine, add --provider')
     .option('--forget-reset', 'forget the boxes of a Docker Engine that was reset or replaced, without verifying their deletion')
     .addOption(new Option('--due <ids>', 'the background process of automatic cleanup').conflicts('dryRun').hideHelp())
+    .option('-y, --yes', 'also delete the boxes that still wait after their expiry, without asking')
     .option('--dry-run', 'print the decisions without changing anything')
     .option(
       '--wait-timeout <duration>',
@@ -42,12 +46,16 @@ export const define = (command: Command, cli: Cli): void => {
       cli.atEnd.unshift(async () => cli.io.out(JSON.stringify(rows)))
       return
     }
+    const provider = flags['provider'] as string | undefined
+    const mustAsk = !flags['dryRun'] && !flags['yes']
+    const confirmed = mustAsk ? await confirmWaiting(cli, direct, provider) : undefined
     const report = await cli.waiting(
       flags,
       'Checking direct boxes',
       direct.cleanup({
         mode: flags['dryRun'] ? 'report' : 'delete',
-        provider: flags['provider'] as string | undefined,
+        provider,
+        confirmed,
         unclaimed: flags['adoptExpired'] ? 'adopt-expired' : 'report',
         reset: flags['forgetReset'] ? 'forget' : 'report',
         waitMs: (flags['waitTimeout'] as number | undefined) ?? proofMs,
@@ -75,6 +83,17 @@ export const define = (command: Command, cli: Cli): void => {
     }
     cli.say(summaryOf(report))
   })
+}
+
+/** @returns the waiting boxes that the user wants deleted; undefined without a terminal, where all are deleted */
+const confirmWaiting = async (cli: Cli, direct: Direct, provider: string | undefined): Promise<string[] | undefined> => {
+  if (!cli.io.ask) return undefined
+  const waiting = (await direct.expiredBoxes(0)).waiting.filter((box) => provider === undefined || box.provider === provider)
+  if (waiting.length === 0) return []
+  for (const { leaseID, slug, stay } of waiting) cli.say(`${leaseID} (${slug}) ${waitText(stay)}`)
+  const boxes = counted(waiting.length, 'box that still waits', 'boxes that still wait')
+  const isAgreed = await agrees(cli, `Also delete ${boxes}, with all files and service data?`)
+  return isAgreed ? waiting.map(({ leaseID }) => leaseID) : []
 }
 
 /** Refuses if a coordinator is configured, even an unreachable one. */

@@ -1,6 +1,6 @@
 /** `leasehold kill ID`: stops the lease's detached command. */
 import type { Command } from 'commander'
-import { killDetached, readDetached, recordEnd } from '../box/detached/index.ts'
+import { recordEnd, stopDetached } from '../box/detached/index.ts'
 import { noDetachedCommand, useBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -17,8 +17,8 @@ export const define = (command: Command, cli: Cli): void => {
   examples(command, 'kill brave-otter')
   act(command, (flags, id = '') =>
     useBox(cli, flags, id, 'read', async ({ context, connection, signal }) => {
-      const killed = await killDetached(connection, signal)
-      const detached = (await readDetached(connection, { signal })) ?? noDetachedCommand(connection.lease)
+      const { killed, detached } = await stopDetached(context, connection, signal)
+      if (detached === null) return noDetachedCommand(connection.lease)
       await recordEnd(context, connection, detached, signal)
       const { program, job = null, ended } = detached
       const status = ended ? `exit status ${ended.exitStatus}` : 'no exit status'

@@ -1,15 +1,17 @@
 /** `leasehold logs ID`: the output of the lease's detached command, read from its box. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { outputReader, readExisting } from '../box/detached/follow.ts'
-import { type Detached, recordEnd } from '../box/detached/index.ts'
+import { outputReader, readExisting, warnOfGaps } from '../box/detached/follow.ts'
+import { recordEnd } from '../box/detached/index.ts'
+import { noteRead } from '../box/detached/record.ts'
+import { type DetachedResult, readStoppedDetached } from '../box/detached/stopped.ts'
 import { defaultConnectMs } from '../box/login.ts'
 import { readServiceLog } from '../box/services.ts'
 import { replacedWarning } from '../box/transfer/report.ts'
 import { leasePath } from '../client/leases.ts'
-import { attachLease } from '../leasing/handle.ts'
+import { attachLease, type LeaseHandle } from '../leasing/handle.ts'
 import { formatDuration } from '../lib/duration.ts'
-import type { AccessAnswer } from '../model/wire/index.ts'
+import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { noDetachedCommand, useBox, type UsedBox } from './leasing/use-box.ts'
 import { ownFailure, withConnectTimeout } from './run.ts'
@@ -37,7 +39,14 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags, id = '') => {
     if (flags['follow'] && flags.json) throw usageError('--follow cannot be combined with --json')
     if (typeof flags['service'] === 'string') return printServiceLog(cli, flags, id, flags['service'])
-    const reading = useBox(cli, flags, id, 'read', (box) => printLogs(cli, flags, box))
+    const reading = useBox(
+      cli,
+      flags,
+      id,
+      'read',
+      (box) => printLogs(cli, flags, box),
+      (handle, access, signal) => printStoppedLogs(cli, flags, handle, access, signal),
+    )
     await (flags['follow'] ? reading.catch(ownFailure) : reading)
   })
 }
@@ -62,17 +71,13 @@ const lastLines = (output: Buffer, count: number): Buffer => {
   return Buffer.from(count === 0 ? '' : lines.slice(-count).join(''), 'latin1')
 }
 
-const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }: UsedBox): Promise<void> => {
-  const { follow, tail, connectTimeout = defaultConnectMs } = flags as { follow?: true; tail?: number; connectTimeout?: number }
-  const read = outputReader(context, connection, { signal, patienceMs: follow ? connectTimeout : 0 })
-  const next = async (seconds: number): Promise<Detached> => (await read(seconds)) ?? noDetachedCommand(connection.lease)
-  let part = (await readExisting(read)) ?? noDetachedCommand(connection.lease)
+const printExisting = (cli: Cli, flags: Flags, lease: LeaseView, part: DetachedResult): void => {
+  const tail = flags['tail'] as number | undefined
   const output = tail === undefined ? part.output : lastLines(part.output, tail)
-  const { program, job } = part
   const facts = {
-    leaseID: connection.lease.id,
-    program,
-    job: job ?? null,
+    leaseID: lease.id,
+    program: part.program,
+    job: part.job ?? null,
     state: part.state,
     exitStatus: null,
     durationMs: null,
@@ -81,19 +86,50 @@ const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }
   }
   if (flags.json) cli.show(flags, { ...facts, output: output.toString() }, () => '')
   else cli.io.out(output)
+}
+
+/** @param whyLost why a command that no longer runs may have no exit status */
+const reportState = (cli: Cli, flags: Flags, { program, job, state, ended, filesReplaced }: DetachedResult, whyLost: string): void => {
+  if (filesReplaced) cli.warn(replacedWarning)
+  const name = job ?? program
+  const lost = `${name} left no exit status, because ${whyLost}`
+  if (state === 'lost' && flags['follow']) throw new CliError(lost)
+  if (state === 'lost') return cli.warn(lost)
+  if (flags['follow']) cli.exitCode = ended?.exitStatus ?? exitCodes.runFailed
+  if (flags['quiet'] || flags.json) return
+  cli.say(ended ? `${name} exited with status ${ended.exitStatus} after ${formatDuration(ended.durationMs)}` : `${name} is still running`)
+}
+
+const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }: UsedBox): Promise<void> => {
+  const { follow, connectTimeout = defaultConnectMs } = flags as { follow?: true; connectTimeout?: number }
+  const { lease } = connection
+  const read = outputReader(context, connection, { signal, patienceMs: follow ? connectTimeout : 0 })
+  let part = (await readExisting(read)) ?? noDetachedCommand(lease)
+  printExisting(cli, flags, lease, part)
   while (follow && (part.state === 'running' || part.hasMore)) {
     if (!part.hasMore) await sleep(pauseMs, undefined, { signal })
-    part = await next(waitSeconds)
+    part = (await read(waitSeconds)) ?? noDetachedCommand(lease)
     cli.io.out(part.output)
   }
   await recordEnd(context, connection, part, signal)
-  if (part.filesReplaced) cli.warn(replacedWarning)
-  const { state, ended } = part
-  const name = job ?? program
-  const lost = `${name} left no exit status, because ${part.wasRestarted ? 'the box was restarted' : 'the process that watched it has ended'}`
-  if (state === 'lost' && follow) throw new CliError(lost)
-  if (state === 'lost') return cli.warn(lost)
-  if (follow) cli.exitCode = ended?.exitStatus ?? exitCodes.runFailed
-  if (flags['quiet'] || flags.json) return
-  cli.say(ended ? `${name} exited with status ${ended.exitStatus} after ${formatDuration(ended.durationMs)}` : `${name} is still running`)
+  if (part.state !== 'running') noteRead(context, lease, part.id)
+  reportState(cli, flags, part, part.wasRestarted ? 'the box was restarted' : 'the process that watched it has ended')
+}
+
+const printStoppedLogs = async (
+  cli: Cli,
+  flags: Flags,
+  { holder, lease }: LeaseHandle,
+  access: Access,
+  signal: AbortSignal,
+): Promise<void> => {
+  const part = await readStoppedDetached(lease, access, signal)
+  if (part === null && holder.claims.resultFacts(lease.id).detached === 'none') return noDetachedCommand(lease)
+  if (part === null)
+    throw new CliError(`the output of the detached command in ${lease.id} is lost: it was in memory, or in a container that was removed`)
+  printExisting(cli, flags, lease, part)
+  warnOfGaps(holder.reporter, part)
+  if (part.state !== 'running') noteRead(holder, lease, part.id)
+  else if (flags['follow']) throw new CliError(`lease ${lease.id} has expired, so its command cannot be followed; it may still be running`)
+  reportState(cli, flags, part, 'the box stopped before it ended')
 }

@@ -11,6 +11,7 @@ import type { BackendView, LeaseAnswer } from '../model/wire/index.ts'
 import { providerNames } from '../providers/registry.ts'
 import { createClaimedLease, type Created } from './create.ts'
 import type { Direct } from './direct/types.ts'
+import { overdueCommand } from '../model/direct/overdue.ts'
 import type { Holder } from './holder.ts'
 import { autoCleanupOf } from './session.ts'
 
@@ -97,8 +98,8 @@ const createDirectly = async (
   })
   reportChanges(holder, request, answer)
   await clean()
-  const count = await direct.countExpired(graceMs, answer.lease.backend).catch(() => 0)
-  if (count > 0) holder.notify({ code: 'expired_boxes', count })
+  const expired = await direct.expiredBoxes(graceMs, answer.lease.backend).catch(() => null)
+  if (expired?.overdue.length) holder.notify({ code: 'expired_boxes', count: expired.overdue.length, command: overdueCommand(expired) })
   return { lease: answer.lease, leaseToken: null, reused: answer.reused }
 }
 

@@ -1,6 +1,7 @@
 /** What a caller is told about its mode, so that commands need not ask which one it is. */
 import { hasEnded } from '../client/leases.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
+import { overdueCommand } from '../model/direct/overdue.ts'
 import { boxOfPartName } from '../model/explain/resource-name.ts'
 import { unlistedBoxesText } from '../model/installation/stop.ts'
 import { isPastExpiry } from '../model/lease/clocks.ts'
@@ -31,10 +32,8 @@ export const reportMode = ({ direct, settings, reporter }: Holder, { isChosen, m
 export const listReminder = async (holder: Holder): Promise<string | null> => {
   const { direct, claims } = holder
   if (!direct) return claims.list().claims.some(isDirectClaim) ? 'this machine also has direct leases: "leasehold list --direct"' : null
-  const expired = await direct.countExpired(autoCleanupMs(holder))
-  return expired > 0
-    ? 'some leases have expired; delete them with "leasehold cleanup", which also deletes the stopped boxes of work trees'
-    : null
+  const expired = await direct.expiredBoxes(autoCleanupMs(holder))
+  return expired.overdue.length > 0 ? `some leases have expired; delete them with "${overdueCommand(expired)}"` : null
 }
 
 /** Null unless this computer has a lease of the other mode with this id or slug, or with a box of this name or key. */
@@ -84,6 +83,6 @@ export interface Overview extends Pick<StatusView, 'sweeps' | 'replicas'> {
 export const overviewOf = ({ direct, client }: Pick<Holder, 'direct' | 'client'>, status: StatusView): Overview => {
   if (!direct) return { ...status, coordinator: client.url, next: null, notCounted: status.stops.length > 0 ? unlistedBoxesText : null }
   const isUnfinished = ['preparing', 'removing', 'verifying'].some((state) => (status.counts.removals[state] ?? 0) > 0)
-  const next = isUnfinished ? 'run "leasehold cleanup" to resume unfinished deletions' : null
+  const next = isUnfinished ? '"leasehold list" shows the unfinished deletions, and "leasehold stop ID" resumes one' : null
   return { coordinator: 'none (direct)', running: undefined, sweeps: [], replicas: [], next, notCounted: null }
 }

@@ -8,7 +8,7 @@ import type { Capped, LeaseView } from '../model/wire/index.ts'
 export type Notice =
   | ({ code: 'capped' } & Omit<Capped, 'warning'>)
   | { code: 'slug_changed' | 'slug_taken'; wanted: string; given: string }
-  | { code: 'expired_boxes'; count: number }
+  | { code: 'expired_boxes'; count: number; command: string }
   | { code: 'box_restarted'; lease: LeaseView; outcome: 'restarted' | 'resumed' }
   | { code: 'box_replaced'; lease: LeaseView; why: string }
   | { code: 'heartbeat_failed'; lease: LeaseView; error: unknown }
@@ -26,7 +26,7 @@ export const noticeText = (notice: Notice): string => {
     case 'slug_taken':
       return `the slug ${JSON.stringify(notice.wanted)} is in use; using ${JSON.stringify(notice.given)}`
     case 'expired_boxes':
-      return `${counted(notice.count, 'expired lease')} still ${notice.count === 1 ? 'has' : 'have'} resources; delete them with "leasehold cleanup --direct"`
+      return `${counted(notice.count, 'expired lease')} still ${notice.count === 1 ? 'has' : 'have'} resources; delete them with "${notice.command} --direct"`
     case 'box_restarted':
       return restartText(notice.lease.id, notice.outcome)
     case 'box_replaced':

@@ -29,7 +29,7 @@ export const deleteBox = async (handle: LeaseHandle, options: Pick<ReleaseOption
   if (outcome.code === 'deleted' || outcome.code === 'handed_over') return outcome.code === 'deleted'
   const { id, cleanup } = outcome.lease
   const why = cleanup.error ?? cleanup.heldBy ?? 'the wait ended first'
-  const next = handle.collector === 'cleanup' ? 'Finish it with "leasehold cleanup"' : `Check with "leasehold status ${id}"`
+  const next = handle.collector === 'cleanup' ? `Finish it with "leasehold stop ${id}"` : `Check with "leasehold status ${id}"`
   const unverified = `released lease ${id}, but its deletion is not verified: ${why}. ${next}`
   handle.holder.reporter.warn(outcome.code === 'in_use' ? `lease ${id} was not released: ${outcome.why}` : unverified)
   return false

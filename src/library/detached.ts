@@ -1,6 +1,7 @@
 /** The lease's detached command, as with `run --detach`, `logs` and `kill`. */
 import { outputReader, readExisting } from '../box/detached/follow.ts'
-import { killDetached, recordEnd, replaceDetached } from '../box/detached/index.ts'
+import { recordEnd, replaceDetached, stopDetached } from '../box/detached/index.ts'
+import { noteRead } from '../box/detached/record.ts'
 import type { Box } from './api.ts'
 import { checkFlags, checkKeys, checkVariables, checkWords } from './checks.ts'
 import type { Use } from './use.ts'
@@ -20,6 +21,7 @@ export const detachedOf = (use: Use): Pick<Box, 'startDetached' | 'logs' | 'kill
     return await use.call(options.signal, 'transfer_failed', async (signal) => {
       const detached = await readExisting(outputReader(use.context, use.connection, { signal, patienceMs: 0 }))
       await recordEnd(use.context, use.connection, detached, signal)
+      if (detached && detached.state !== 'running') noteRead(use.context, use.connection.lease, detached.id)
       return (
         detached && {
           state: detached.state,
@@ -32,6 +34,7 @@ export const detachedOf = (use: Use): Pick<Box, 'startDetached' | 'logs' | 'kill
   },
   async killDetached(options = {}) {
     checkKeys(options, ['signal'])
-    return await use.call(options.signal, 'kill_failed', (signal) => killDetached(use.connection, signal))
+    const { killed } = await use.call(options.signal, 'kill_failed', (signal) => stopDetached(use.context, use.connection, signal))
+    return killed
   },
 })

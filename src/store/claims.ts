@@ -12,10 +12,12 @@ import { syncPath } from '../lib/sync-path.ts'
 import { notesOf } from '../model/direct/auto-cleanup.ts'
 import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'
-import { type UnsavedResult, unsavedUntil } from '../model/repo/unsaved.ts'
+import type { StayFacts, Use } from '../model/lease/stay.ts'
+import type { UnsavedResult } from '../model/repo/unsaved.ts'
 import { withClaimLock } from './claim-lock.ts'
+import { detachedRecord } from './detached.ts'
 import { replaceFile, temporaryPattern } from './replace-file.ts'
-import { hasLiveRun, lockRun, type RunKind } from './run-locks.ts'
+import { lockRun, type RunKind, useOf } from './run-locks.ts'
 import { unsavedRecord } from './unsaved.ts'
 
 const maximumClaimBytes = 1024 * 1024
@@ -48,9 +50,7 @@ export interface LockedClaim {
   sshPublicKey(): string
   /** Counts this process as running a command in the box, until it calls the result or dies. */
   lockRun(kind?: RunKind): Promise<() => void>
-  hasLiveRun(kind?: RunKind): Promise<boolean>
-  /** By a command, or by a program that has the box open. */
-  isInUse(): Promise<boolean>
+  use(): Promise<Use>
 }
 
 export interface ClaimStore {
@@ -59,8 +59,8 @@ export interface ClaimStore {
   privateFiles(leaseID: string): { folder: string; sshKey: string; synced: string }
   /** Of every checkout, including those of runs that are under way. Takes no lock. Throws if they cannot be read. */
   unsavedResults(leaseID: string): UnsavedResult[]
-  /** Until when the box is spared for results or edits that were not saved, in ms. */
-  unsavedUntil(claim: Claim): number
+  /** The recorded results that may exist only in the box. Takes no lock. Throws if they cannot be read. */
+  resultFacts(leaseID: string): Required<Pick<StayFacts, 'unsavedAt' | 'detached'>>
   /** Reads without a lock. */
   read(leaseID: string): ClaimRead
   /** Takes no lock and creates nothing. A bad file does not hide the others. */
@@ -129,8 +129,7 @@ export const openClaims = (data: string): ClaimStore => {
             remove,
             sshPublicKey: () => ensureKeyPair(privateFiles(leaseID).sshKey),
             lockRun: (kind) => lockRun(locks, leaseID, kind),
-            hasLiveRun: (kind) => hasLiveRun(locks, leaseID, kind),
-            isInUse: async () => [await hasLiveRun(locks, leaseID, 'run'), await hasLiveRun(locks, leaseID, 'session')].includes(true),
+            use: () => useOf(locks, leaseID),
           })
         } finally {
           if (read(leaseID).kind === 'none') {
@@ -143,7 +142,8 @@ export const openClaims = (data: string): ClaimStore => {
       timeoutMs,
     )
   }
-  const unsavedResults = (leaseID: string, found: ClaimRead): UnsavedResult[] => {
+  const unsavedResults = (leaseID: string): UnsavedResult[] => {
+    const found = read(leaseID)
     const entries = unsavedRecord(privateFiles(leaseID).folder).list()
     const results: UnsavedResult[] = entries.map(({ result }) => result)
     // Version 0.4 recorded only a time, in a label of the claim.
@@ -153,8 +153,11 @@ export const openClaims = (data: string): ClaimStore => {
   return {
     folder,
     privateFiles,
-    unsavedResults: (leaseID) => unsavedResults(leaseID, read(leaseID)),
-    unsavedUntil: (claim) => unsavedUntil(claim, unsavedResults(claim.leaseID, { kind: 'claim', claim })),
+    unsavedResults,
+    resultFacts: (leaseID) => ({
+      unsavedAt: unsavedResults(leaseID).map(({ at }) => at),
+      detached: detachedRecord(privateFiles(leaseID).folder).read()?.state ?? 'none',
+    }),
     read,
     list: () => listFolder(folder),
     ids: () =>

@@ -1,10 +1,11 @@
 /**
  * Tracks which leases have a running command. Each `run` locks its own file, so the kernel shows whether it is alive, regardless of
- * clocks. Call both functions under the claim's lock: a file that is not locked yet looks like that of a dead run.
+ * clocks. Call these functions under the claim's lock: a file that is not locked yet looks like that of a dead run.
  */
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { hex } from '../lib/ids.ts'
+import type { Use } from '../model/lease/stay.ts'
 import { isFileLocked, tryFileLock } from './claim-lock.ts'
 
 /** `run`: a command is running. `session`: a program has the box open, and may be idle. */
@@ -36,4 +37,10 @@ export const hasLiveRun = async (folder: string, leaseID: string, kind: RunKind 
     else discard(file, release)
   }
   return live
+}
+
+export const useOf = async (folder: string, leaseID: string): Promise<Use> => {
+  const isOpen = await hasLiveRun(folder, leaseID, 'session')
+  if (await hasLiveRun(folder, leaseID, 'run')) return 'command'
+  return isOpen ? 'program' : 'none'
 }

@@ -117,7 +117,7 @@ describe('without a coordinator', () => {
       ...labels,
     }
     const facts = { claim, removal: 'none', nowMs: now, backstop: 'stops', ttlEndsAt: now + hour, autoCleanupAt: now + 2 * hour }
-    return endsOf(directOutlook({ ...facts, unsavedUntil: 0, sight: { kind: 'present', labels: all, guard }, ...rest })).map(
+    return endsOf(directOutlook({ ...facts, reasons: [], sight: { kind: 'present', labels: all, guard }, ...rest })).map(
       ([one, at]) => `${one} ${Math.floor(at)}`,
     )
   }
@@ -132,7 +132,11 @@ describe('without a coordinator', () => {
     ['an attached command under a hold', { ...attached, isBlocked: true }, ['box-expired 730', 'cleanup-run 730', 'next-box 730']],
     ['an unarmed guard', { guard: { kind: 'unarmed', why: 'paused' } }, ['cleanup-run 10']],
     ['no automatic cleanup', { autoCleanupAt: null }, ['box-expired 10', 'cleanup-run 10']],
-    ['unsaved results', { unsavedUntil: now + 168 * hour }, ['box-expired 10', 'cleanup-run 10080', 'next-box 10080']],
+    [
+      'unsaved results',
+      { reasons: [{ reason: 'unsaved', until: now + 168 * hour }] },
+      ['box-expired 10', 'cleanup-run 10080', 'next-box 10080'],
+    ],
     ['a kept box', { labels: { keep: 'true' }, isKept: true }, []],
   ])('foresees %s', (_, facts, ends) => expect(ask(facts)).toEqual(ends))
 })

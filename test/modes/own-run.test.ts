@@ -99,7 +99,7 @@ withDocker('a command and its client', () => {
     terminal.stdin.write(`${typed}\n`)
     await until(async () => (await sleepers()).length > 0, 'the program runs')
     await kill(terminal)
-    await until(async () => !(await claims.locked(claims.ids()[0], (file) => file.isInUse())), 'the client exits')
+    await until(async () => (await claims.locked(claims.ids()[0], (file) => file.use())) === 'none', 'the client exits')
     expect(await sleepers()).toEqual([])
     await ok('stop --reuse .')
   })

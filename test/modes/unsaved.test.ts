@@ -38,7 +38,7 @@ withDocker('unsaved results', () =>
       const { ok, claims, unsaved, reboot } = await openWorkTree(mode)
       await ok('run -- true')
       const [claim] = claims.list().claims
-      const until = () => claims.unsavedUntil(claims.read(claim.leaseID).claim) - 7 * 86_400_000
+      const until = () => Math.max(...claims.resultFacts(claim.leaseID).unsavedAt)
       await claims.write(claim, { ...claim, labels: { ...claim.labels, unsavedAt: '1000' } })
       expect(until()).toBe(1000)
       sh(

@@ -11,6 +11,11 @@ import { type Detached, outputStart, readDetached } from './index.ts'
 
 const leastTries = 4
 
+export const warnOfGaps = (reporter: BoxContext['reporter'], { hasGap, hasDropped }: Pick<Detached, 'hasGap' | 'hasDropped'>): void => {
+  if (hasGap) reporter.warn('earlier output was deleted, because the box keeps at most 20 MB')
+  if (hasDropped) reporter.warn('some output is missing, because the box could not write it; check its free disk space')
+}
+
 /**
  * @param patienceMs how long a lost connection is retried
  * @returns a function that reads on from its last call, and waits up to `waitSeconds` for news. Null: the lease has no detached command
@@ -45,9 +50,7 @@ export const outputReader = (
     const part = await read(waitSeconds)
     if (last !== null && part?.id !== last.id)
       throw new BoxError('script_failed', `the output of ${last.program} was replaced or deleted in the box`)
-    if (part?.hasGap) reporter.warn('earlier output was deleted, because the box keeps at most 20 MB')
-    if (part?.hasDropped && !last?.hasDropped)
-      reporter.warn('some output is missing, because the box could not write it; check its free disk space')
+    if (part) warnOfGaps(reporter, { hasGap: part.hasGap, hasDropped: part.hasDropped && !last?.hasDropped })
     last = part
     return part
   }

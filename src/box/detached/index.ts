@@ -9,7 +9,7 @@ import { BoxError, hasCode } from '../errors.ts'
 import { programName, recordRun } from '../lease/record-run.ts'
 import { firstLines, runScript, startScript as startInBox } from '../script.ts'
 import { isProcessBox } from '../transport.ts'
-import { forgetDetachedBranch, noteDetachedBranch } from './branch.ts'
+import { noteRead, recordingStart } from './record.ts'
 import { busyStatus, killScript, onceScript, readScript, startScript, unwritableStatus } from './scripts.ts'
 
 export interface DetachedCommand {
@@ -25,7 +25,7 @@ export interface DetachedCommand {
 }
 
 /** Outside the working folder, which the command may clean. A process box shares /tmp with the host, so it uses its own folder. */
-export const placesOf = ({ access, lease }: Connection): string[] => {
+export const placesOf = ({ access, lease }: Pick<Connection, 'access' | 'lease'>): string[] => {
   const own = isProcessBox(access) ? `${access.folder}/home` : null
   return [own ?? '/tmp', own ?? '/dev/shm'].map((folder) => `${folder}/.leasehold-${lease.id}`)
 }
@@ -38,11 +38,11 @@ const throwIfNoProgram = (status: number, why: string): void => {
  * Returns once the command runs. It gets the same environment and folder as that of `run`. The caller keeps the lease alive.
  * @throws BoxError detached_running, command_not_found, command_not_executable, start_failed; connection_lost if it may be running
  */
-export const startDetached = async (connection: Connection, command: DetachedCommand): Promise<void> => {
+export const startDetached = async (connection: Connection, command: DetachedCommand, commandID = hex(6)): Promise<void> => {
   const { words, job = '', signal } = command
   const { id, slug } = connection.lease
   // A session box finds its processes by their sessions, so one that left its session would outlive the box.
-  const settings = [`${hex(6)} ${programName(words)} ${job}`, connection.access.kind === 'session' ? 'stay' : 'setsid']
+  const settings = [`${commandID} ${programName(words)} ${job}`, connection.access.kind === 'session' ? 'stay' : 'setsid']
   const line = ['/bin/sh', '-c', startScript, 'leasehold', ...placesOf(connection), ...settings, ...words]
   const { variables = {}, subfolder = '', input = '' } = command
   const { state, status, stderr, problem, failure } = await runCommand(connection, { words: line, variables, subfolder, input, signal })
@@ -135,7 +135,6 @@ export const recordEnd = async (
   detached: Detached | null,
   signal: AbortSignal,
 ): Promise<void> => {
-  if (detached && detached.state !== 'running') forgetDetachedBranch(context, connection.lease)
   if (!detached?.ended) return
   const { id, program, job, ended } = detached
   const shell = { ...connection.shell(signal), folder: null, silenceMs }
@@ -147,7 +146,7 @@ export const recordEnd = async (
  * Sends SIGTERM to the command's process group, and SIGKILL after the grace period.
  * @returns whether anything was running. @throws BoxError kill_failed unless the group is verified gone
  */
-export const killDetached = async (connection: Connection, signal: AbortSignal): Promise<boolean> => {
+const killDetached = async (connection: Connection, signal: AbortSignal): Promise<boolean> => {
   const shell = { ...connection.shell(signal), folder: null, silenceMs: 2 * graceMs + silenceMs }
   try {
     return (await runScript(shell, killScript, [...placesOf(connection), String(graceMs / 1000)])) === 'killed'
@@ -155,6 +154,18 @@ export const killDetached = async (connection: Connection, signal: AbortSignal):
     signal.throwIfAborted()
     throw new BoxError('kill_failed', `failed to stop the detached command: ${messageOf(error)}`)
   }
+}
+
+/** `killDetached` at the user's request. Its output is then no longer awaited. */
+export const stopDetached = async (
+  context: BoxContext,
+  connection: Connection,
+  signal: AbortSignal,
+): Promise<{ killed: boolean; detached: Detached | null }> => {
+  const killed = await killDetached(connection, signal)
+  const detached = await readDetached(connection, { signal })
+  if (killed && detached && detached.state !== 'running') noteRead(context, connection.lease, detached.id)
+  return { killed, detached }
 }
 
 /** @throws BoxError command_not_found, command_not_executable. Any other problem is left for the start to report. */
@@ -175,7 +186,8 @@ export const replaceDetached = async (
   command: DetachedCommand & { ifRunning: 'fail' | 'replace'; isNew?: boolean },
 ): Promise<void> => {
   const { signal, ifRunning, isNew } = command
-  if (isNew) return startDetached(connection, command)
+  const start = (): Promise<void> => recordingStart(context, connection.lease, (id) => startDetached(connection, command, id))
+  if (isNew) return start()
   // A mistyped program must not stop the running command.
   if (ifRunning === 'replace') await requireProgram(connection, command)
   for (let tries = 1; ; tries += 1) {
@@ -183,8 +195,7 @@ export const replaceDetached = async (
     // The start reports a box that cannot be read.
     await recordEnd(context, connection, await readDetached(connection, { signal }).catch(() => null), signal)
     try {
-      await startDetached(connection, command)
-      return await noteDetachedBranch(context, connection.lease)
+      return await start()
     } catch (error) {
       // Another client has started a command meanwhile.
       if (!hasCode(error, 'detached_running') || ifRunning === 'fail' || tries === mostReplacements) throw error

@@ -106,7 +106,8 @@ const extractInto = async (
  * A requested path is followed if it is a link. Below it, a link to a file is saved as that file. A link to a folder is followed only within
  * the working folder, and only if that folder is not saved anyway, which also ends every cycle.
  * @param requests results of `relativePath`
- * @returns also the requests of which nothing was saved: `missing` with the reason, and `unsaved` as they were given.
+ * @returns also the requests of which nothing was saved: `missing` with the reason, and `unsaved` as they were given. `absent`: those
+ * of them that match nothing in the box.
  * `isWhole`: no file changed while it was read
  */
 export const download = async (
@@ -124,7 +125,17 @@ export const download = async (
     confinement?: Confinement | undefined
     protection?: Protection | undefined
   } = {},
-): Promise<Transferred & { files: number; paths: string[]; missing: string[]; unsaved: string[]; hasMatch: boolean; isWhole: boolean }> => {
+): Promise<
+  Transferred & {
+    files: number
+    paths: string[]
+    missing: string[]
+    unsaved: string[]
+    absent: string[]
+    hasMatch: boolean
+    isWhole: boolean
+  }
+> => {
   const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
   const requested = checked(found, requests)
   const warnings = new Set<string>()
@@ -196,6 +207,7 @@ export const download = async (
     missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),
     isWhole: !wasChanging,
     hasMatch: requested.length > 0,
+    absent: requests.filter((request) => !requested.some((one) => one.request === request)),
     unsaved: requests.filter((request) => whyMissing(request, requested, saved).length > 0),
   }
 }

@@ -11,6 +11,8 @@ import { fetchAdvice } from '../../leasing/unreturned.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
+import { waitsOf } from '../../model/direct/auto-cleanup.ts'
+import { listStays, stayFor, staysUntil } from '../../model/lease/stay.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
 import { isCloud } from '../../providers/registry.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -87,11 +89,13 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
     return isCi(cli.io.environment) && !isWanted ? release() : leaveStopped(context, result)
   }
   const unfinished = isUnsaved(result) || (result.state === 'unknown' && !wasInterrupted)
-  if (unfinished && !isGone(result.lease)) reportSpared(context)
-  if (isGone(result.lease) || (hasLeaseEnded && !isOwn)) return isOwn ? release() : undefined
+  if (isGone(result.lease)) return isOwn ? release() : undefined
+  if (hasLeaseEnded && !isOwn) return unfinished ? reportUnsaved(context) : undefined
   if (usability(handle) === 'retained') return info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
-  if (isOwn && !(options.keep || unfinished || (options.keepOnFailure && hasFailed))) return release()
+  const isKept = options.keep || (options.keepOnFailure && hasFailed)
+  if (isOwn && stayFor('run_end', listStays({ isKept, hasUnreturned: unfinished })) === null) return release()
   if (!hasCode(result.failure, 'box_dead')) await leaveIdle(handle)
+  if (unfinished) reportUnsaved(context)
   if (handle.isUnrenewed)
     cli.warn(`lease ${lease.id} could not be renewed, and was due to expire at ${lease.expiresAt}; check with "leasehold status ${name}"`)
   else if (!isOwn && !unfinished) reportShared(handle)
@@ -124,12 +128,17 @@ const leaveStopped = async ({ cli, handle }: Run, { syncedBack }: RunResult): Pr
   cli.say(`lease ${lease.id} has expired, and its box stays until ${until}${advice}`)
 }
 
-/** Never throws, so that the command's status is kept. */
-const reportSpared = ({ cli, handle: { holder, lease } }: Run): void => {
-  const read = holder.claims.read(lease.id)
+/** Says how long the box has the run's unsaved results. Never throws, so that the command's status is kept. */
+const reportUnsaved = ({ cli, handle }: Run): void => {
+  const { holder, lease } = handle
+  if (!handle.endsByItself() || lease.state !== 'active') return
   try {
-    const until = read.kind === 'claim' && !lease.keep ? holder.claims.unsavedUntil(read.claim) : 0
+    const read = holder.claims.read(lease.id)
+    const waits = read.kind === 'claim' ? waitsOf(read.claim, { expiredAt: 0, wakes: false, graceMs: 0 }) : undefined
+    const until = staysUntil('cleanup', listStays({ ...holder.claims.resultFacts(lease.id), waits }))
     if (until > Date.now()) cli.say(`cleanup spares the files of ${lease.id} until ${iso(until)}, unless you fetch its results first`)
+    else if (waits === undefined)
+      cli.warn(`the unsaved results do not delay the deletion of ${lease.id}: fetch them before ${lease.expiresAt}, or they are lost`)
   } catch (error) {
     cli.warn(messageOf(error))
   }

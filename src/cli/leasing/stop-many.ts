@@ -13,7 +13,7 @@ import { confirm } from '../support/confirm.ts'
 import { asCliError, CliError, exitCodes, messageOf, usageError } from '../support/errors.ts'
 import { holderOf } from './box-context.ts'
 import { identifierOf } from './lease-actions.ts'
-import { requireEditsReturned, treeLeasesToStop } from './stop-tree.ts'
+import { requireResultsSaved, treeLeasesToStop } from './stop-tree.ts'
 
 type StopOne = (cli: Cli, flags: Flags, identifier: string) => Promise<void>
 
@@ -56,7 +56,7 @@ export const findReused = async (session: Session, reuse: string): Promise<Lease
 const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOne): Promise<void> => {
   const session = await cli.session(flags)
   const lease = await findReused(session, reuse)
-  if (!flags['retain']) await requireEditsReturned(holderOf(cli, session, flags), lease)
+  if (!flags['retain']) await requireResultsSaved(holderOf(cli, session, flags), lease)
   await stopOne({ ...cli, session: () => Promise.resolve(session) }, flags, lease.id)
   // This is only a reminder, so it must not fail the stop.
   for (const other of await myLiveLeases(session.client).catch(() => []))

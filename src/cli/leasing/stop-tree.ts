@@ -1,16 +1,20 @@
 /** Which boxes `stop --reuse` leaves. */
 import { connect } from '../../box/connection.ts'
-import { isDetachedOnOtherBranch } from '../../box/detached/branch.ts'
 import { readDetached } from '../../box/detached/index.ts'
+import { isUnreadOnOtherBranch } from '../../box/detached/record.ts'
 import { hasCode } from '../../box/errors.ts'
 import { isGone } from '../../box/lease/get.ts'
 import { unreturnedEdits } from '../../box/tree/pairing.ts'
+import { copyUnsavedAdvice } from '../../box/tree/unsaved-edits.ts'
+import { unsavedOf } from '../../box/unsaved.ts'
 import type { Holder } from '../../leasing/holder.ts'
+import { isCi } from '../../leasing/settings/load.ts'
 import { hasStopped } from '../../leasing/stopped.ts'
 import { unreturnedText, warnOfEdits } from '../../leasing/unreturned.ts'
 import { namedLease, treeLeases, withTreeName } from '../../leasing/work-tree.ts'
-import { decideStay, type Stay, type StayFacts, stayReasons } from '../../model/lease/stay.ts'
+import { listStays, type Stay, stayFor, stayReasons } from '../../model/lease/stay.ts'
 import { thisTree } from '../../model/lease/tree-name.ts'
+import { pathsToDownload } from '../../model/repo/unsaved.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -19,8 +23,8 @@ import { leaseRequest } from './request.ts'
 
 const checkMs = 20_000
 
-/** Neither starts the box nor renews its lease. */
-const detachedActivity = async (holder: Holder, lease: LeaseView): Promise<StayFacts['activity']> => {
+/** Finds a command that another computer or version 0.5 started. Neither starts the box nor renews its lease. */
+const detachedInBox = async (holder: Holder, lease: LeaseView): Promise<'none' | 'unread' | 'unchecked'> => {
   // Nothing runs in a simulated machine.
   if (lease.state !== 'active' || lease.provider === 'simulated' || isGone(lease)) return 'none'
   try {
@@ -28,29 +32,38 @@ const detachedActivity = async (holder: Holder, lease: LeaseView): Promise<StayF
     const signal = AbortSignal.timeout(checkMs)
     const connection = await connect(holder, lease, { signal, isReading: true, failedSetup: 'warn' })
     const detached = await readDetached(connection, { signal }).finally(() => connection.close())
-    return detached?.state === 'running' ? 'detached' : 'none'
+    return detached?.state === 'running' ? 'unread' : 'none'
   } catch (error) {
     if (hasCode(error, 'box_dead')) return 'none'
     holder.reporter.warn(`could not read ${lease.id}: ${messageOf(error)}`)
-    return 'unread'
+    return 'unchecked'
   }
 }
 
-/** The user asked for the work tree's boxes, so none has a wait. The box is entered only if the records would let it go. */
-const stayOf = async (holder: Holder, lease: LeaseView): Promise<Stay> => {
-  const isInUse = (await holder.keeper.locked(lease.id, async (file) => file?.isInUse())) === true
-  const facts = { isKept: lease.keep, waitsUntil: 0, unsavedUntil: holder.claims.unsavedResults(lease.id).length > 0 ? Infinity : 0 }
-  const recorded = decideStay({ ...facts, activity: isInUse ? 'in_use' : 'none' })
-  return recorded.until > 0 ? recorded : decideStay({ ...facts, activity: await detachedActivity(holder, lease) })
+/** The box is entered only if the records give no reason. */
+const stayOfOther = async (holder: Holder, lease: LeaseView): Promise<Stay | null> => {
+  const use = (await holder.keeper.locked(lease.id, async (file) => file?.use())) ?? 'none'
+  const recorded = stayFor('stop_tree', listStays({ ...holder.claims.resultFacts(lease.id), isKept: lease.keep, use }))
+  return recorded ?? stayFor('stop_tree', listStays({ detached: await detachedInBox(holder, lease) }))
 }
 
-/** A `--sync-back` that still runs is left to the release, which refuses a box that is in use. */
-export const requireEditsReturned = async (holder: Holder, lease: LeaseView): Promise<void> => {
+/** A box that all branches share also belongs to the branch that started its detached command. */
+const stayOfCurrent = async (holder: Holder, lease: LeaseView): Promise<Stay | null> =>
+  stayFor('stop_tree', listStays({ detached: (await isUnreadOnOtherBranch(holder, lease)) ? 'unread' : 'none' }))
+
+/** A run that is under way is left to the release, which refuses a box that is in use. In CI, no one comes back for a download. */
+export const requireResultsSaved = async (holder: Holder, lease: LeaseView): Promise<void> => {
   const edits = await unreturnedEdits(holder, lease)
-  if (edits.length > 0)
-    throw usageError(
-      `nothing was stopped: ${unreturnedText(holder, lease, edits)}. Afterwards, or to discard them, run "leasehold stop ${lease.id}"`,
-    )
+  const abandoned = isCi(holder.environment) ? [] : await unsavedOf(holder, lease).abandoned()
+  const downloads = [...new Set(abandoned.flatMap(({ result }) => pathsToDownload(result)))]
+  const problems = [
+    ...(edits.length > 0 ? [unreturnedText(holder, lease, edits)] : []),
+    ...(downloads.length > 0
+      ? [`${lease.id} may have results that a download did not save. ${copyUnsavedAdvice(lease.id, downloads)}`]
+      : []),
+  ]
+  if (stayFor('stop_named', listStays({ hasUnreturned: problems.length > 0 })) !== null)
+    throw usageError(`nothing was stopped: ${problems.join('. ')}. Afterwards, or to discard them, run "leasehold stop ${lease.id}"`)
 }
 
 /** The box that has the work tree's name now, and those of its others that have no reason to stay. */
@@ -63,21 +76,17 @@ export const treeLeasesToStop = async (cli: Cli, flags: Flags, holder: Holder): 
   const name = defaulted && (await withTreeName(holder, leaseRequest(defaulted.flags, holder.settings))).reuse
   const named = name ? await namedLease(holder, name) : undefined
   const current = leases.find(({ id }) => id === named?.id)
-  if (current && !flags['retain']) await requireEditsReturned(holder, current)
+  if (current && !flags['retain']) await requireResultsSaved(holder, current)
   const ids: string[] = []
   for (const lease of leases) {
-    if (await isDetachedOnOtherBranch(holder, lease)) {
-      const why = 'has a detached command of another branch, which is running or unread'
-      cli.warn(`skipped ${lease.slug}, which ${why}; "leasehold stop ${lease.id}" deletes it`)
-      continue
-    }
-    const stay = lease === current ? null : await stayOf(holder, lease)
-    if (stay === null || stay.until === 0) {
+    const stay = await (lease === current ? stayOfCurrent : stayOfOther)(holder, lease)
+    if (stay === null) {
       ids.push(lease.id)
       continue
     }
     await warnOfEdits(holder, lease.id)
-    cli.warn(`skipped ${lease.slug}, which ${stayReasons[stay.reason]}; "leasehold stop ${lease.id}" deletes it`)
+    const read = stay.reason === 'detached' ? `"leasehold logs ${lease.id}" shows its output, and ` : ''
+    cli.warn(`skipped ${lease.slug}, which ${stayReasons[stay.reason]}; ${read}"leasehold stop ${lease.id}" deletes it`)
   }
   return ids
 }

@@ -51,7 +51,7 @@ export const isHistory = (lease: LeaseView): boolean =>
 export const cannotBeEntered = (lease: LeaseView): boolean => lease.state === 'active' && lease.accessWarning !== null
 
 const stateText = (lease: LeaseView): string => {
-  if (lease.expired) return lease.expired.box === 'stopped' ? 'active (stopped)' : 'active (expired)'
+  if (lease.expired) return lease.expired.box === 'stopped' ? 'stopped' : 'active (expired)'
   return cannotBeEntered(lease) ? 'active (no access)' : lease.state
 }
 
@@ -204,12 +204,12 @@ export const blockedText = (lease: LeaseView, direct: boolean): string =>
 
 const keptText = (lease: LeaseView, direct: boolean): string =>
   `lease ${lease.id} is ${lease.state}, but some of its resources are kept (${lease.cleanup.heldBy}).${remainingText(lease)} ` +
-  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes them; see ${whyCommand(lease.id)}. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
+  `Once that is lifted, ${direct ? `"leasehold stop ${lease.id}"` : 'the coordinator'} deletes them; see ${whyCommand(lease.id)}. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
 
 const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
   `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
-  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see ${whyCommand(id)}`
+  `Once that is lifted, ${direct ? `"leasehold stop ${id}"` : 'the coordinator'} deletes it; see ${whyCommand(id)}`
 
 /** Without a coordinator, nothing retries once the command has ended. */
 export const directRetry = (lease: LeaseView): string =>
-  `Its claim is kept; retry with "leasehold stop ${lease.id}" or "leasehold cleanup"${lease.provider === 'docker' && lease.cleanup.stuck ? `. ${forgetAdvice}` : ''}`
+  `Its claim is kept; retry with "leasehold stop ${lease.id}"${lease.provider === 'docker' && lease.cleanup.stuck ? `. ${forgetAdvice}` : ''}`

@@ -88,10 +88,7 @@ const warnOfDirect = (data: string, log: Logger): void => {
     .claims.filter(isDirectClaim)
     .map((claim) => claim.leaseID)
   if (leases.length === 0) return
-  log.warn(
-    { leases },
-    'this data folder has direct leases, which the coordinator does not manage: see "leasehold list --direct" and "leasehold cleanup --direct"',
-  )
+  log.warn({ leases }, 'this data folder has direct leases, which the coordinator does not manage: see "leasehold list --direct"')
 }
 
 /** Runs until a signal stops it; calls in flight finish and their results are recorded. It restarts after a fork or a restore of its database. */

@@ -1,28 +1,40 @@
 /** Finds the work of automatic cleanup in the claims and the database, and postpones it. `cleanup.ts` does the work. */
-import { type AutoCleanup, cleanupDueAt, notesOf, waitNotes, wasJustTried, withNotes } from '../../model/direct/auto-cleanup.ts'
-import { type Claim, isDirectClaim, isReady } from '../../model/direct/claim-file.ts'
+import {
+  type AutoCleanup,
+  automaticAt,
+  dueAt,
+  type DueFacts,
+  notesOf,
+  waitNotes,
+  wasJustTried,
+  withNotes,
+} from '../../model/direct/auto-cleanup.ts'
+import { claimUse, isDirectClaim, isReady } from '../../model/direct/claim-file.ts'
+import { isKeptOnRecord } from '../../model/direct/expiry.ts'
+import type { ExpiredBoxes } from '../../model/direct/overdue.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
+import { listStays, stayFor } from '../../model/lease/stay.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { projectFor } from '../actor.ts'
+import { leaseFacts } from '../facts.ts'
 import type { CreateInput } from '../leases/request.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
-import { dueAtOf, recordedFacts } from './due.ts'
+import { dueFactsOf, recordedFacts, useOf } from './due.ts'
 import { deletionBlock, findRecord, loadRecord } from './record.ts'
 import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
 
-interface Overdue {
+interface Expired extends DueFacts {
   lease: LeaseRow
-  claim: Claim
-  isAutomatic: boolean
+  /** Its results cannot be read, so it is left to a typed `cleanup`, which reports the cause. */
+  isUnreadable?: true
 }
 
-/** @param graceMs of automatic cleanup; null if that is off */
-const overdueLeases = async (runtime: DirectRuntime, graceMs: number | null): Promise<Overdue[]> => {
-  const now = surelyReached(await timeOf(runtime))
+/** The leases that are past their expiry, being deleted or not ready. It takes no lock, so it does not know which are in use. */
+const expiredLeases = async (runtime: DirectRuntime, graceMs: number, now: number): Promise<Expired[]> => {
   const leases = await runtime.context.store.read(({ db }) =>
     db
       .selectFrom('leases')
@@ -33,33 +45,49 @@ const overdueLeases = async (runtime: DirectRuntime, graceMs: number | null): Pr
       .where('instances.state', '<>', 'terminated')
       .execute(),
   )
-  return leases.flatMap((lease) => {
+  const expired: Expired[] = []
+  for (const lease of leases) {
     const read = runtime.claims.read(lease.id)
-    if (read.kind !== 'claim') return []
+    if (read.kind !== 'claim') continue
     const record = { claim: read.claim, lease, instance: { state: lease.instanceState } }
+    const recorded = recordedFacts(record)
+    if (!recorded.isBeingDeleted && recorded.expiredAt > now) continue
     try {
-      const automaticAt = graceMs === null ? null : dueAtOf(runtime, record, { graceMs })
-      const dueAt = automaticAt ?? dueAtOf(runtime, record, 'typed')
-      return dueAt !== null && dueAt <= now ? [{ lease, claim: read.claim, isAutomatic: automaticAt !== null }] : []
+      expired.push({ lease, ...(await dueFactsOf(runtime, record, graceMs)) })
     } catch {
-      // Its sync records are unreadable, so it is left to the user's cleanup, which reports the cause.
-      const earliest = cleanupDueAt({ ...recordedFacts(record), unsavedUntil: -Infinity }, 'typed')
-      return earliest !== null && earliest <= now ? [{ lease, claim: read.claim, isAutomatic: false }] : []
+      expired.push({ lease, ...recorded, stays: listStays({ isKept: isKeptOnRecord(leaseFacts(lease)) }), isUnreadable: true })
     }
-  })
+  }
+  return expired
 }
+
+const isAutomatic = (one: Expired, now: number): boolean => !one.isUnreadable && (automaticAt(one) ?? Infinity) <= now
 
 const isBlocked = async (runtime: DirectRuntime, leaseID: string): Promise<boolean> =>
   (await deletionBlock(runtime, await loadRecord(runtime, leaseID))) !== null
 
-/** How many expired boxes wait for the user's `cleanup`. @param cleaned a backend that is being cleaned automatically */
-export const countExpired = async (runtime: DirectRuntime, graceMs: number | null, cleaned?: string): Promise<number> => {
-  let count = 0
-  for (const { lease, claim, isAutomatic } of await overdueLeases(runtime, graceMs)) {
-    if (lease.state !== 'active' || !isReady(claim) || (isAutomatic && lease.backend === cleaned)) continue
-    if (!(await isBlocked(runtime, lease.id))) count += 1
+export const isClaimedElsewhere = ({ claims, repoRoot }: DirectRuntime, leaseID: string): boolean => {
+  const read = claims.read(leaseID)
+  return read.kind === 'claim' && claimUse(read.claim, repoRoot, 'use').kind === 'refused'
+}
+
+/**
+ * @param graceMs the caller's `autoCleanup`; null if that is off
+ * @param cleaned a backend that is being cleaned automatically, whose due boxes are then left out
+ */
+export const expiredBoxes = async (runtime: DirectRuntime, graceMs: number | null, cleaned?: string): Promise<ExpiredBoxes> => {
+  const now = surelyReached(await timeOf(runtime))
+  const boxes: ExpiredBoxes = { overdue: [], waiting: [] }
+  for (const one of await expiredLeases(runtime, graceMs ?? 0, now)) {
+    const { id, slug, provider, state, backend } = one.lease
+    if (state !== 'active' || !isReady(one.claim) || dueAt(one, 'cleanup') > now) continue
+    if ((graceMs !== null && backend === cleaned && isAutomatic(one, now)) || (await isBlocked(runtime, id))) continue
+    const box = { leaseID: id, slug, provider, isClaimedElsewhere: isClaimedElsewhere(runtime, id) }
+    const stay = one.isBeingDeleted ? null : stayFor('automatic', one.stays, now)
+    if (stay !== null) boxes.waiting.push({ ...box, stay })
+    else if ((await useOf(runtime, id, 0)) === 'none') boxes.overdue.push(box)
   }
-  return count
+  return boxes
 }
 
 const unlessLocked = ({ claims }: DirectRuntime, leaseID: string, work: (file: LockedClaim) => Promise<void>): Promise<void> =>
@@ -70,15 +98,16 @@ const unlessLocked = ({ claims }: DirectRuntime, leaseID: string, work: (file: L
 /** The leases on the request's backend that are due. They are marked, so that other commands leave them to this one. */
 export const takeDue = async (runtime: DirectRuntime, request: CreateInput, graceMs: number): Promise<string[]> => {
   const { context, actor } = runtime
-  const overdue = (await overdueLeases(runtime, graceMs)).filter(({ isAutomatic }) => isAutomatic)
+  const reached = surelyReached(await timeOf(runtime))
+  const overdue = (await expiredLeases(runtime, graceMs, reached)).filter((one) => isAutomatic(one, reached))
   if (overdue.length === 0) return []
   const { backend } = await chooseBackend(context, actor, projectFor(actor, request.project), request)
   const now = await context.store.now()
   const taken: string[] = []
-  const take = async (file: LockedClaim, { claim }: Overdue): Promise<void> => {
+  const take = async (file: LockedClaim, { claim }: Expired): Promise<void> => {
     const read = file.read()
     if (read.kind !== 'claim' || read.claim.revision !== claim.revision) return
-    if ((await file.isInUse()) || (await isBlocked(runtime, file.leaseID))) return
+    if ((await file.use()) !== 'none' || (await isBlocked(runtime, file.leaseID))) return
     file.write(claim, withNotes(claim, { triedAt: String(now) }))
     taken.push(file.leaseID)
   }
@@ -107,6 +136,6 @@ export const markReplaced = (runtime: DirectRuntime, leaseID: string, setting: A
     const now = await runtime.context.store.now()
     const notes = { ...waitNotes(notesOf(read.claim), setting, { wakes: false }), replacedAt: String(now) }
     const claim = file.write(read.claim, withNotes(read.claim, notes))
-    const dueAt = dueAtOf(runtime, { ...(await loadRecord(runtime, leaseID)), claim })
-    return dueAt === null ? null : Math.max(dueAt, now)
+    const at = automaticAt(await dueFactsOf(runtime, { ...(await loadRecord(runtime, leaseID)), claim }))
+    return at === null ? null : Math.max(at, now)
   })

@@ -7,7 +7,6 @@ import { otherAccount } from '../../model/account.ts'
 import { expiresAt } from '../../model/lease/clocks.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { movingLabels, type MovingFacts } from '../../model/direct/labels.ts'
-import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { classifyLookUp } from '../../model/provision/index.ts'
 import { whyOtherIdentity } from '../../model/removal/ownership.ts'
@@ -141,6 +140,5 @@ export const updateLabels = async (
 /** The warning for a box whose guard cannot end it. */
 export const guardWarning = (leaseID: string, observed: BoxRead): string | null => {
   if (observed.kind !== 'present' || observed.guard?.kind !== 'unarmed') return null
-  const later = decideDirect(observed.labels, Infinity).action === 'delete' ? ', or with "leasehold cleanup" once it has expired' : ''
-  return `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: delete it with "leasehold stop ${leaseID}"${later}`
+  return `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: delete it with "leasehold stop ${leaseID}"`
 }

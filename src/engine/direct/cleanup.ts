@@ -5,7 +5,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
 import { forgetAdvice } from '../../model/account.ts'
-import { onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
+import { automaticAt, onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
 import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
 import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
 import {
@@ -22,6 +22,7 @@ import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { clockProblems, surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
+import { stayFor } from '../../model/lease/stay.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
@@ -35,7 +36,7 @@ import { releaseLease } from '../leases/release.ts'
 import { adoptExpired, groupOf, leftBehind, type Unclaimed } from './adopt-expired.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { readBox } from './box.ts'
-import { dueAtOf } from './due.ts'
+import { dueFactsOf } from './due.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
 import { resume } from './run-steps.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
@@ -48,6 +49,8 @@ export interface CleanupInput {
   unclaimed?: 'report' | 'adopt-expired'
   /** What happens to the boxes of a Docker Engine that another has replaced. Default: `report`. */
   reset?: 'report' | 'forget'
+  /** Of the boxes that still wait after their expiry, only these leases' are deleted. Default: all. */
+  confirmed?: readonly string[] | undefined
   /** How long to wait for each deletion to be verified. */
   waitMs: number | ((provider: string) => number)
 }
@@ -85,7 +88,7 @@ const isOf = ({ head }: ListedBox, { attempts }: LeaseRecord): boolean =>
 const classify = async (
   run: CleanupRun,
   record: LeaseRecord,
-  known: Pick<CleanupFacts, 'claim' | 'nowMs' | 'liveRun'>,
+  known: Pick<CleanupFacts, 'claim' | 'nowMs' | 'stay'>,
 ): Promise<CleanupVerdict & Partial<CleanupRow>> => {
   if (isGone(record)) return verdictOf('gone')
   const listed = run.listings.flatMap(({ boxes }) => boxes.filter((box) => isOf(box, record)))
@@ -103,7 +106,6 @@ const classify = async (
     sight: isRemains ? { kind: 'remains' } : observed,
     removal: removalOf(record),
     isKept: isKeptOnRecord(leaseFacts(record.lease)),
-    isUnsaved: known.nowMs < run.runtime.claims.unsavedUntil(known.claim),
     listingGap: own ? own.gap : `backend ${record.lease.backend} was removed`,
     blockedBy,
   })
@@ -157,12 +159,11 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   if (record === null) return null
   const claim = authority.kind === 'claimed' ? authority.claim : null
   const now = surelyReached(await timeOf(runtime))
-  if (run.graceMs !== undefined) {
-    const dueAt = claim && dueAtOf(runtime, { ...record, claim, isInUse: await file.isInUse() }, { graceMs: run.graceMs })
-    if (dueAt === null || dueAt > now) return null
-  }
-  const decided =
-    claim === null ? verdictOf('never_made') : await classify(run, record, { claim, nowMs: now, liveRun: await file.hasLiveRun() })
+  const due = claim && (await dueFactsOf(runtime, { ...record, claim, use: await file.use() }, run.graceMs))
+  if (run.graceMs !== undefined && ((due && automaticAt(due)) ?? Infinity) > now) return null
+  const obeysWaits = run.confirmed !== undefined && !run.confirmed.includes(file.leaseID)
+  const stay = due && stayFor(obeysWaits ? 'automatic' : 'cleanup', due.stays, now)
+  const decided = claim === null ? verdictOf('never_made') : await classify(run, record, { claim, nowMs: now, stay })
   const verdict = run.graceMs === undefined ? decided : onlyIfStopped(decided)
   if (run.mode === 'report' || !changesSomething(verdict)) return verdict
   try {

@@ -73,7 +73,7 @@ const rollBack = async (
   await resume(runtime, record)
   const slow = isRemote(providerOf(runtime.context, record.lease.provider)) && !interrupted
   const gone = isGone(await finish(runtime, file, claim, slow ? slowRollbackWaitMs : rollbackWaitMs))
-  const remaining = gone ? 'no resources remain' : 'resources may remain; "leasehold cleanup" deletes them'
+  const remaining = gone ? 'no resources remain' : `resources may remain; "leasehold stop ${file.leaseID}" deletes them`
   throw new LeaseholdError('create_failed', `could not create ${file.leaseID}: ${why}; ${remaining}`)
 }
 

@@ -1,11 +1,13 @@
 /** `doctor` without a coordinator: checks credentials, permissions, and that claims and boxes agree. It changes no box, claim or lease. */
 import { redact } from '../../lib/redact.ts'
 import { directChecks } from '../../model/direct/doctor.ts'
+import { stopCommand } from '../../model/direct/overdue.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerNamed } from '../admin/backends/backends.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
 import { checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/health/doctor.ts'
+import { expiredBoxes, isClaimedElsewhere } from './auto-cleanup.ts'
 import { placesOf, type DirectPlace } from './backends.ts'
 import { cleanupDirect } from './cleanup.ts'
 import type { DirectRuntime } from './runtime.ts'
@@ -44,16 +46,20 @@ const checkBackend = async ({ context }: DirectRuntime, place: DirectPlace): Pro
 export const doctorDirect = async (runtime: DirectRuntime, provider: string | undefined): Promise<DoctorCheck[]> => {
   const { context, actor } = runtime
   const backends = await Promise.all((await placesOf(runtime, provider)).map((place) => checkBackend(runtime, place)))
-  const report = await cleanupDirect(runtime, { mode: 'report', provider, waitMs: 0 })
+  const report = await cleanupDirect(runtime, { mode: 'report', provider, waitMs: 0, confirmed: [] })
+  const { waiting } = await expiredBoxes(runtime, 0)
+  const stopOf = (leaseID: string): string => stopCommand([{ leaseID, isClaimedElsewhere: isClaimedElsewhere(runtime, leaseID) }])
+  const retry = waiting.length > 0 ? '"leasehold stop ID" for each of these leases' : '"leasehold cleanup"'
   const records = await context.store.read(async (session) => {
     const installation = await checkInstallation(session, actor)
     // Nothing retries a direct removal in the background.
     const removals = (await checkRemovals(session, null)).map((check) =>
-      check.level === 'ok' ? check : Object.assign(check, { remedy: 'fix the cause, then run "leasehold cleanup"' }),
+      check.level === 'ok' ? check : Object.assign(check, { remedy: `fix the cause, then run ${retry}` }),
     )
     return [...removals, await checkFreezes(session, actor, installation.level !== 'error'), installation]
   })
   const signIns = backends.flat().filter(({ name }) => /: (?:credentials|account|engine)$/.test(name))
-  const boxes = directChecks(report).filter((check) => check.name !== 'inventory' || !signIns.some((signIn) => repeats(check, signIn)))
+  const checks = directChecks(report, waiting.length > 0 ? stopOf : undefined)
+  const boxes = checks.filter((check) => check.name !== 'inventory' || !signIns.some((signIn) => repeats(check, signIn)))
   return [...backends.flat(), ...boxes, ...records]
 }

@@ -1,10 +1,17 @@
-/** When cleanup may delete a lease's box, by this computer's records. */
-import { type Cleaner, cleanupDueAt, type DueFacts, notesOf } from '../../model/direct/auto-cleanup.ts'
+/** Gathers a direct box's reasons to stay from this computer's records. */
+import { type DueFacts, expiredAtOf, notesOf, waitsOf } from '../../model/direct/auto-cleanup.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
+import { isWakeable } from '../../model/direct/wake.ts'
 import { isLive } from '../../model/lease/index.ts'
+import { listStays, type Use } from '../../model/lease/stay.ts'
+import { holdAmong } from '../../model/removal/blocks.ts'
+import { ClaimLockTimeout } from '../../store/claim-lock.ts'
+import { listHolds } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { leaseFacts } from '../facts.ts'
+import { holdTargetOf } from '../keeping/deadline.ts'
+import { loadRecord } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
 
 export interface DueRecord {
@@ -12,21 +19,52 @@ export interface DueRecord {
   lease: LeaseRow
   instance: { state: string }
   /** Known only under the claim's lock. */
-  isInUse?: boolean
+  use?: Use
 }
 
-export const recordedFacts = ({ claim, lease, instance, isInUse }: DueRecord): Omit<DueFacts, 'unsavedUntil'> => {
+/** Reads no file. */
+export const recordedFacts = ({ claim, lease, instance }: DueRecord): Omit<DueFacts, 'stays'> => {
   const facts = leaseFacts(lease)
   const isBeingDeleted = facts.releaseDeletes !== false && (instance.state === 'terminating' || !isLive(lease.state))
-  return { claim, expiresAt: facts.expiresAt, isKept: isKeptOnRecord(facts), isBeingDeleted, activity: isInUse ? 'in_use' : 'none' }
+  return { claim, expiredAt: expiredAtOf(claim, facts.expiresAt), isBeingDeleted }
+}
+
+/** A claim that stays locked has a live client, which is working on the box. */
+export const useOf = ({ claims }: DirectRuntime, leaseID: string, lockWaitMs: number): Promise<Use> =>
+  claims
+    .locked(leaseID, (file) => file.use(), lockWaitMs)
+    .catch((error: unknown) => {
+      if (error instanceof ClaimLockTimeout) return 'command'
+      throw error
+    })
+
+/** The end of the last hold that lasted beyond the move of the box's name. A hold without an end can be removed now at the earliest. */
+const holdEndOf = async (runtime: DirectRuntime, claim: Claim): Promise<number> => {
+  const { replacedAt } = notesOf(claim)
+  if (replacedAt === undefined) return -Infinity
+  const { store } = runtime.context
+  const now = await store.now()
+  const { lease, attempt } = await loadRecord(runtime, claim.leaseID)
+  const target = holdTargetOf(lease, attempt)
+  const holds = await store.read((session) => listHolds(session, { project: null, all: true, now }))
+  const own = holds.filter((row) => holdAmong([{ id: row.id, targetType: row.target_type, targetId: row.target_id }], target))
+  const ends = own.map((row) => Math.min(row.removed_at ?? row.until_at ?? now, row.until_at ?? Infinity))
+  return Math.max(...ends.filter((end) => end >= Number(replacedAt)))
 }
 
 /**
- * @param cleaner the default gives the earliest time for any command's automatic cleanup, which is the one to print
- * @returns in ms; null if that cleaner leaves the box
- * @throws if its unsaved results cannot be read
+ * @param graceMs the caller's own `autoCleanup`. The default gives the earliest time for any command's cleanup, which is the one to print
+ * @throws if the records of its results cannot be read
  */
-export const dueAtOf = ({ claims }: DirectRuntime, record: DueRecord, cleaner: Cleaner = { graceMs: 0 }): number | null => {
-  if (cleaner !== 'typed' && notesOf(record.claim).autoCleanup === undefined) return null
-  return cleanupDueAt({ ...recordedFacts(record), unsavedUntil: claims.unsavedUntil(record.claim) }, cleaner)
+export const dueFactsOf = async (runtime: DirectRuntime, record: DueRecord, graceMs = 0): Promise<DueFacts> => {
+  const { claim, lease, use = 'none' } = record
+  const recorded = recordedFacts(record)
+  const waits = waitsOf(claim, { expiredAt: recorded.expiredAt, wakes: isWakeable(lease), graceMs })
+  const stays = listStays({
+    ...runtime.claims.resultFacts(lease.id),
+    isKept: isKeptOnRecord(leaseFacts(lease)),
+    use,
+    waits: waits && { ...waits, holdEndsAt: await holdEndOf(runtime, claim) },
+  })
+  return { ...recorded, stays }
 }

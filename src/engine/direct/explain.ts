@@ -1,5 +1,5 @@
 /** `explain` in direct mode, where the guard and cleanup take the place of expiry, sweeps and the backstop. */
-import { notesOf } from '../../model/direct/auto-cleanup.ts'
+import { automaticAt, notesOf } from '../../model/direct/auto-cleanup.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { movingLabels } from '../../model/direct/labels.ts'
@@ -10,7 +10,6 @@ import { step } from '../../model/explain/next-step.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import type { ExplanationView } from '../../model/wire/index.ts'
-import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import { providerOf } from '../context.ts'
 import { explainSubject, explanationView } from '../explain/index.ts'
 import { conclusionNode } from '../explain/types.ts'
@@ -18,7 +17,7 @@ import { leaseFacts } from '../facts.ts'
 import { readStopped } from '../leases/stopped.ts'
 import { readBox } from './box.ts'
 import { removalOf } from './cleanup.ts'
-import { dueAtOf } from './due.ts'
+import { dueFactsOf, useOf } from './due.ts'
 import { findRecord, isGone, leaseOfRef, type LeaseRecord } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
 
@@ -29,15 +28,6 @@ const unclaimed: Outlook = {
 }
 
 const lockWaitMs = 2000
-
-/** A claim that stays locked has a live client, which is sending a heartbeat. */
-const hasLiveRun = ({ claims }: DirectRuntime, leaseID: string): Promise<boolean> =>
-  claims
-    .locked(leaseID, (file) => file.hasLiveRun(), lockWaitMs)
-    .catch((error: unknown) => {
-      if (error instanceof ClaimLockTimeout) return true
-      throw error
-    })
 
 /** @param recorded gives the holds and signs, which are the same in both modes */
 const outlookOf = async (
@@ -58,6 +48,8 @@ const outlookOf = async (
     guard: provider.backstop === 'none' ? null : { kind: 'armed' },
   }
   const { blocks = [], stays = [], backstop } = recorded
+  const due = await dueFactsOf(runtime, { ...record, claim })
+  const use = await useOf(runtime, lease.id, lockWaitMs)
   const outlook = directOutlook({
     claim,
     removal: removalOf(record),
@@ -69,12 +61,13 @@ const outlookOf = async (
     obeysKeepLabel: backstop === undefined && blocks.some(({ kind }) => kind === 'sign'),
     keepsFiles: keepsFiles(lease),
     canStart: (await readStopped(runtime.context, record))?.why === null,
-    unsavedUntil: runtime.claims.unsavedUntil(claim),
+    reasons: due.stays,
+    isOpen: use === 'program',
     ttlEndsAt: hardEnd(facts),
-    liveRun: notesOf(claim).boxState === 'running' && (await hasLiveRun(runtime, lease.id)),
+    liveRun: notesOf(claim).boxState === 'running' && use === 'command',
     isBlocked: endOfBlocks(blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze')) > hardEnd(facts),
     wakes: canWake(lease, { hasName: lease.reuse_key !== null, isBlocked: blocks.length > 0 }),
-    autoCleanupAt: dueAtOf(runtime, { ...record, claim }),
+    autoCleanupAt: automaticAt(due),
     graceMs,
   })
   const unread = read.kind === 'unreadable' ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []

@@ -111,7 +111,7 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     const time = await timeOf(runtime)
     const now = time.recorded
     // The box is not idle while another run is still using it.
-    const touch: Touch = input.state === 'ready' && (await file.hasLiveRun()) ? { ...input, state: 'running' } : input
+    const touch: Touch = input.state === 'ready' && (await file.use()) === 'command' ? { ...input, state: 'running' } : input
     const decision = decideTouch(leaseFacts(record.lease), observed.labels, touch, time)
     if (decision.kind !== 'move') {
       const expiry = { decision, hasGuardEnded: observed.guard?.kind === 'ended', at: now }

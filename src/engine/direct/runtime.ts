@@ -2,13 +2,18 @@
  * Direct mode: the engine inside one command, without a coordinator or background pipelines. A command locks one claim and runs the normal
  * provision and removal steps for that lease only, so any number of commands can share the database.
  */
+import { waitsOf } from '../../model/direct/auto-cleanup.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'
-import { directLabels, movingLabels } from '../../model/direct/labels.ts'
+import { directLabels, movingLabels, waitKey } from '../../model/direct/labels.ts'
 import type { DirectTime } from '../../model/direct/time.ts'
 import { readySinceCreation } from '../../model/direct/touch.ts'
+import { isWakeable } from '../../model/direct/wake.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { labelTime } from '../../model/labels/index.ts'
+import { listStays, staysUntil } from '../../model/lease/stay.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { ClaimStore, LockedClaim } from '../../store/claims.ts'
+import type { LeaseRow } from '../../store/leases.ts'
 import { markStopped } from '../../store/replicas.ts'
 import { catchUp, wallTime } from '../../store/time.ts'
 import type { Actor } from '../actor.ts'
@@ -46,8 +51,16 @@ export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot
   close(): Promise<void>
 }
 
+/** The create has written the claim before it calls the provider. */
+const waitLabel = (claims: ClaimStore, lease: LeaseRow): Record<string, string> => {
+  const read = claims.read(lease.id)
+  if (lease.provider !== 'docker' || read.kind !== 'claim') return {}
+  const waits = waitsOf(read.claim, { expiredAt: 0, wakes: isWakeable(lease), graceMs: 0 })
+  return waits ? { [waitKey]: labelTime(staysUntil('automatic', listStays({ waits }))) } : {}
+}
+
 const asDirect =
-  (guard: string): CustomiseRequest =>
+  (guard: string, claims: ClaimStore): CustomiseRequest =>
   (request, { lease }, nowMs) => {
     if (lease === null) throw new Error(`${request.name} has no lease, and every direct box needs one`)
     const { id: leaseId, slug, provider } = lease
@@ -57,7 +70,7 @@ const asDirect =
     const ready = readySinceCreation(leaseFacts(lease), nowMs)
     const direct = { guard, nowMs, ...(ready && { readyLabels: movingLabels(ready) }) }
     // No server exists that would accept a lease token.
-    return { ...request, labels: { ...labels, ...requested }, secretEnvironment: {}, direct }
+    return { ...request, labels: { ...labels, ...requested, ...waitLabel(claims, lease) }, secretEnvironment: {}, direct }
   }
 
 /** @param engine must never be started: its pipelines would work on leases without locking their claims */
@@ -75,7 +88,7 @@ export const openRuntime = async ({ context, self }: Engine, { claims, user, rep
     claims,
     repoRoot,
     actor: { name: user, role: 'admin', project: null, onlyLease: null },
-    provision: provisionPipeline(context, upkeep, asDirect(guard)),
+    provision: provisionPipeline(context, upkeep, asDirect(guard, claims)),
     remove: removePipeline({ ...context, direct: true }),
     refreshAccess: createAccessRefresh(context),
     async close() {

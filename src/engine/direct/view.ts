@@ -1,6 +1,7 @@
 /** A direct lease as it is now. Without a coordinator, nothing updates its rows between commands. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { isoOrNull } from '../../lib/iso-time.ts'
+import { automaticAt } from '../../model/direct/auto-cleanup.ts'
 import { isReady } from '../../model/direct/claim-file.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { canWake } from '../../model/direct/wake.ts'
@@ -11,18 +12,18 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { getLease } from '../leases/find.ts'
 import { callOnBox } from '../leases/stopped.ts'
 import { loadRemovals } from '../remove/load.ts'
-import { dueAtOf } from './due.ts'
+import { dueFactsOf } from './due.ts'
 import { deletionBlock, type LeaseRecord, loadRecord } from './record.ts'
 import { type DirectRuntime, timeOf } from './runtime.ts'
 
 /** A list must not wait long for an Engine that is down. */
 const stateMs = 2000
 
-const cleanupAtOf = (runtime: DirectRuntime, record: LeaseRecord): number | null => {
+const cleanupAtOf = async (runtime: DirectRuntime, record: LeaseRecord): Promise<number | null> => {
   const read = runtime.claims.read(record.lease.id)
   if (read.kind !== 'claim') return null
   try {
-    return dueAtOf(runtime, { ...record, claim: read.claim })
+    return automaticAt(await dueFactsOf(runtime, { ...record, claim: read.claim }))
   } catch {
     // Automatic cleanup leaves a box whose unsaved results cannot be read.
     return null
@@ -39,7 +40,7 @@ const withExpiry = async (runtime: DirectRuntime, lease: LeaseView): Promise<Lea
   const state = (await reading.catch(() => null)) ?? 'unknown'
   const box = state === 'lost' ? 'stopped' : state
   const isBlocked = (await deletionBlock(runtime, record)) !== null
-  const cleanupAt = isBlocked ? null : isoOrNull(cleanupAtOf(runtime, record))
+  const cleanupAt = isBlocked ? null : isoOrNull(await cleanupAtOf(runtime, record))
   const wakes = canWake(lease, { hasName: record.lease.reuse_key !== null, isBlocked, isLost: state === 'lost' })
   return { ...lease, expired: { box, cleanupAt, wakes } }
 }

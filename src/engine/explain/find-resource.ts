@@ -52,21 +52,42 @@ export const findRecorded = async (session: Session, actor: Actor, given: string
   )
 }
 
-type Match = Pick<ListedResource, 'resource' | 'tags'>
+interface Match extends Pick<ListedResource, 'resource' | 'tags'> {
+  /** It has a ref, but is no part of a box, so no removal checks a hold on it. */
+  isStray?: true
+}
+
+/** A part of a Docker box can have any name after `docker rename`, but keeps its id. */
+const boxOfPart = async ({ store }: EngineContext, actor: Actor, part: Match, listed: readonly Match[]): Promise<Match> => {
+  const { immutableId } = part.resource
+  const box = listed.find(({ resource }) => isNameOf(resource, immutableId))
+  if (box) return box
+  const [key] = await store.read((session) => keysOfPart(session, actor, immutableId))
+  if (key === undefined) return { ...part, isStray: true }
+  return { ...part, resource: { ...part.resource, nativeId: key.slice(dockerPrefix.length) } }
+}
 
 /** @throws if nothing matches and a part of the account could not be read */
-const searchBackend = async (context: EngineContext, work: SweepWork, name: string, signal: AbortSignal): Promise<Match[]> => {
+const searchBackend = async (
+  context: EngineContext,
+  actor: Actor,
+  work: SweepWork,
+  name: string,
+  signal: AbortSignal,
+): Promise<Match[]> => {
   const { provider, config } = work
   const account = await provider.scope(config, { signal })
   if (account.kind === 'unknown') throw new Error(account.error)
   const locations = await locationsOf(context, work)
   const matches: Match[] = []
+  const boxes: Match[] = []
   let gap: string | undefined
   // A machine's disks often have its display name too.
   const isMatch = (one: ListedResource): boolean =>
     isNameOf(one.resource, name) || (one.name === name && one.resource.kind === provider.ownerKind)
   for await (const item of provider.list(locations, config, { signal, skipsDependents: true })) {
     if (item.type === 'page') matches.push(...item.resources.filter(isMatch))
+    if (item.type === 'page' && provider.isEngine) boxes.push(...item.resources)
     if (item.type !== 'coverage') continue
     const { state, location } = item.coverage
     if (state.kind === 'partial') gap = `${location}: ${state.why}`
@@ -74,40 +95,62 @@ const searchBackend = async (context: EngineContext, work: SweepWork, name: stri
   }
   if (matches.length > 0) return matches
   const unlisted = await Promise.all(locations.map((location) => exactRead(work, { location, nativeId: name }, account.scope, signal)))
-  matches.push(...unlisted.filter((one) => one !== null))
+  for (const one of unlisted.filter((found) => found !== null))
+    matches.push(provider.isEngine && one.tags.ref !== null ? await boxOfPart(context, actor, one, boxes) : one)
   if (matches.length === 0 && gap !== undefined) throw new Error(gap)
   return matches
 }
 
-const maySee = async ({ store }: EngineContext, actor: Actor, { tags: { ref } }: Match): Promise<boolean> => {
+/** Null unless this database issued the ref. */
+const projectOf = async ({ store }: EngineContext, { tags: { ref } }: Match): Promise<string | null> => {
   const owner = ref === null ? undefined : await store.read((session) => ledgerByRef(session, ref))
-  return owner === undefined || seesProject(actor, owner.project)
+  return owner?.project ?? null
 }
+
+const strayError = (given: string, ref: string | null): LeaseholdError =>
+  new LeaseholdError(
+    'bad_request',
+    `no hold was added: "${given}" has the ref ${ref}, but is not a part of that box, so the hold would not protect the box. "leasehold explain ${ref}" shows the box's lease, which you can hold`,
+  )
 
 /**
  * Looks in the records, and then asks the backends that the caller may see. Only operators cause provider calls.
  * @returns the key `provider/location/native-id`; null if nothing has the name, or it needs no lookup
- * @throws LeaseholdError not_found for an ambiguous name; backend_unavailable if a backend that may have it could not be read
+ * @throws LeaseholdError not_found for an ambiguous name; backend_unavailable if a backend that may have it could not be read;
+ * bad_request for a hold on an object that has one of this database's refs, but belongs to no box
  */
-export const findResource = async (context: EngineContext, actor: Actor, given: string, signal: AbortSignal): Promise<string | null> => {
+export const findResource = async (
+  context: EngineContext,
+  actor: Actor,
+  given: string,
+  signal: AbortSignal,
+  purpose: 'read' | 'hold' = 'read',
+): Promise<string | null> => {
   const recorded = await context.store.read((session) => findRecorded(session, actor, given))
   const search = searchFor(given)
   if (recorded !== null || search === null || !isOperator(actor)) return recorded
   const backends = await context.store.read((session) => listBackends(session, actor.project))
   const keys: string[] = []
   const failures: string[] = []
+  const strays: Match[] = []
   const ask = async (work: SweepWork): Promise<void> => {
     try {
-      const matches = await withDeadline('the lookup', deadlineMs, signal, (inner) => searchBackend(context, work, search.name, inner))
-      for (const match of matches)
-        if (await maySee(context, actor, match))
-          keys.push(resourceKey(work.provider.name, match.resource.location, match.resource.nativeId))
+      const matches = await withDeadline('the lookup', deadlineMs, signal, (inner) =>
+        searchBackend(context, actor, work, search.name, inner),
+      )
+      for (const match of matches) {
+        const project = await projectOf(context, match)
+        if (project !== null && !seesProject(actor, project)) continue
+        if (project !== null && match.isStray) strays.push(match)
+        keys.push(resourceKey(work.provider.name, match.resource.location, match.resource.nativeId))
+      }
     } catch (error) {
       failures.push(`backend "${work.backend.name}" could not be read (${errorText(error)})`)
     }
   }
   const candidates = backends.filter(({ provider }) => search.prefix === '' || provider === 'docker')
   await Promise.all(candidates.flatMap((backend) => unenrolledWork(context, backend) ?? []).map(ask))
+  if (purpose === 'hold' && strays[0]) throw strayError(given, strays[0].tags.ref)
   if (keys.length > 0 || failures.length === 0) return onlyKey(given, keys)
   throw new LeaseholdError(
     'backend_unavailable',

@@ -4,7 +4,7 @@ import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { silentLog } from '../../engine/context.ts'
 import { adoptDirect, adoptionEvidence } from '../../engine/direct/adopt.ts'
-import { countExpired, takeDue } from '../../engine/direct/auto-cleanup.ts'
+import { expiredBoxes, takeDue } from '../../engine/direct/auto-cleanup.ts'
 import { cleanupDirect, cleanDue } from '../../engine/direct/cleanup.ts'
 import { createDirect } from '../../engine/direct/create.ts'
 import { doctorDirect } from '../../engine/direct/doctor.ts'
@@ -136,7 +136,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
         })
       },
       cleanDue: (leaseIDs, graceMs) => answer(cleanDue(runtime, leaseIDs, graceMs)),
-      countExpired: (graceMs, cleaned) => answer(countExpired(runtime, graceMs, cleaned)),
+      expiredBoxes: (graceMs, cleaned) => answer(expiredBoxes(runtime, graceMs, cleaned)),
       wake: (leaseID, wanted, options) => answer(wakeExisting(runtime, leaseID, wanted, options)),
       async explain(key, graceMs) {
         const { explainDirect } = await import('../../engine/direct/explain.ts')

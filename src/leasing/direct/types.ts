@@ -9,6 +9,7 @@ import type { Stopped } from '../../model/lease/stopped.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
 import type { CleanupReport, CleanupRow } from '../../model/direct/cleanup.ts'
+import type { ExpiredBoxes } from '../../model/direct/overdue.ts'
 import type { DoctorCheck, ExplanationView } from '../../model/wire/index.ts'
 import type { RunKind } from '../../store/run-locks.ts'
 import type { Client } from '../../client/index.ts'
@@ -30,7 +31,7 @@ export interface Direct {
   /** The work of `cleanBeside`, in its own process. */
   cleanDue(leaseIDs: readonly string[], graceMs: number): Promise<CleanupRow[]>
   /** @param cleaned a backend that `cleanBeside` was called for */
-  countExpired(graceMs: number | null, cleaned?: string): Promise<number>
+  expiredBoxes(graceMs: number | null, cleaned?: string): Promise<ExpiredBoxes>
   /** Renews a work tree's expired box. Null unless it had stopped. */
   wake(leaseID: string, wanted: Wanted, options: NamedOptions): Promise<Stopped | null>
   explain(key: string, graceMs: number | null): Promise<ExplanationView>

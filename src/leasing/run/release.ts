@@ -23,7 +23,8 @@ export interface RunResult extends CommandResult, Results {
 const leftoversOf = ({ syncedBack, downloaded }: Results, wanted: readonly string[]): Leftovers => {
   const edits = syncedBack.edits ?? ('why' in syncedBack ? 'unfinished' : 'saved')
   if (downloaded.state === 'saved' || downloaded.state === 'not-wanted') return { edits, downloads: [] }
-  return { edits, downloads: downloaded.state === 'failed' && downloaded.missing.length > 0 ? downloaded.missing : wanted }
+  if (downloaded.state !== 'failed' || downloaded.missing.length === 0) return { edits, downloads: wanted }
+  return { edits, downloads: downloaded.missing, absent: downloaded.absent }
 }
 
 /** After a lost connection, the box may have results even if the run named none. Never throws, so that the command's status is kept. */

@@ -19,8 +19,8 @@ import { below, type Started } from './start.ts'
 export type Downloaded =
   | { state: 'saved' | 'not-wanted' }
   | { state: 'skipped'; why: 'box-gone' | 'command-running' }
-  /** `missing`: the requested paths that the box does not have. */
-  | { state: 'failed'; error: unknown; missing: string[] }
+  /** `missing`: the requested paths of which nothing could be saved. `absent`: those of them that the box does not have. */
+  | { state: 'failed'; error: unknown; missing: string[]; absent: string[] }
 
 export type SyncedBack = (
   | { state: 'saved' | 'not-wanted' }
@@ -70,9 +70,9 @@ const downloadResults = async (
     const fetched = paths.filter((path) => ifMissing === 'skip' || !result.unsaved.includes(path))
     if (result.isWhole) await noteFetched(context, connection, below(subfolder, fetched))
     if (result.missing.length === 0 || ifMissing === 'skip') return { state: 'saved' }
-    return { state: 'failed', error: new Error(result.missing.join('; ')), missing: result.unsaved }
+    return { state: 'failed', error: new Error(result.missing.join('; ')), missing: result.unsaved, absent: result.absent }
   } catch (error) {
-    return { state: 'failed', error, missing: [] }
+    return { state: 'failed', error, missing: [], absent: [] }
   } finally {
     if (isNewFolder) hideFromGit(to, (text) => reporter.warn(text))
   }

@@ -19,6 +19,8 @@ export interface Leftovers {
   edits: Returned['state']
   /** Paths or patterns below the command's folder. */
   downloads: readonly string[]
+  /** Those of `downloads` that the box does not have. */
+  absent?: readonly string[]
 }
 
 /** A prepared box, with what will run beside the command. */
@@ -60,9 +62,10 @@ export const start = async (
   const returning = tree?.returning
   const wanted = options.download?.paths ?? []
   const held: { edits?: OpenEntry; download?: OpenEntry; unlock?: (() => void) | undefined } = {}
-  const recordLeftovers = ({ edits, downloads }: Leftovers): void => {
+  const recordLeftovers = ({ edits, downloads, absent = [] }: Leftovers): void => {
     held.edits?.close(returning && edits !== 'saved' ? { ...returning.entry, state: edits } : null)
-    held.download?.close(downloads.length > 0 ? { kind: 'download', paths: below(subfolder, downloads) } : null)
+    const paths = below(subfolder, downloads)
+    held.download?.close(paths.length > 0 ? { kind: 'download', paths, absent: below(subfolder, absent) } : null)
   }
   const close = (): void => {
     recordLeftovers({ edits: 'unfinished', downloads: wanted })

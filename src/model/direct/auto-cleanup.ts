@@ -1,9 +1,8 @@
 /** When `cleanup` has work with a lease, as far as this machine's records show. Automatic cleanup asks no provider before then. */
-import { decideStay, type StayFacts } from '../lease/stay.ts'
+import { type Stay, staysUntil, type Waits, weekMs } from '../lease/stay.ts'
 import { type Claim, isReady } from './claim-file.ts'
 import { changesSomething, type CleanupRow, type CleanupVerdict, verdictOf } from './cleanup.ts'
-import { ruleOf } from './table.ts'
-import { wakeWindowMs } from './wake.ts'
+import { graceMsOf, ruleOf } from './table.ts'
 
 /** Kept among the labels of a claim, where earlier versions pass them on. Times are in ms. */
 export interface ClaimNotes {
@@ -49,34 +48,47 @@ export const waitNotes = (before: Partial<ClaimNotes>, setting: AutoCleanup, box
   const earlierMs = Number(before.waitMs ?? (before.autoCleanup ? defaultGraceMs : 0))
   return {
     waitMs: String(Math.max(earlierMs, setting.graceMs ?? Infinity)),
-    ...(box.wakes && setting.isDefault && { wakeMs: String(wakeWindowMs) }),
+    ...(box.wakes && setting.isDefault && { wakeMs: String(weekMs) }),
   }
 }
 
-export interface DueFacts extends Omit<StayFacts, 'waitsUntil'> {
+/** When the labels that the claim describes expire, in ms. An unfinished create is due once its command has released the claim's lock. */
+export const expiredAtOf = (claim: Claim, expiresAt: number): number =>
+  isReady(claim) ? expiresAt + graceMsOf(notesOf(claim).boxState ?? '') : 0
+
+interface WaitFacts {
+  expiredAt: number
+  wakes: boolean
+  /** The caller's own `autoCleanup`, which can only lengthen the box's. */
+  graceMs: number
+}
+
+/** Undefined for a cloud machine, a pod and an adopted box. With `autoCleanup: off`, only a work tree's box has a reason to wait. */
+export const waitsOf = (claim: Claim, { expiredAt, wakes, graceMs }: WaitFacts): Waits | undefined => {
+  const { autoCleanup, wakeMs = 0, replacedAt = -Infinity } = notesOf(claim)
+  if (autoCleanup === undefined) return undefined
+  const waitMs = Math.max(graceMs, storedWaitMs(claim))
+  if (waitMs === Infinity) return { expiredAt, waitMs: 0, wakeMs: wakes ? weekMs : 0 }
+  return { expiredAt, waitMs, wakeMs: Number(wakeMs), replacedAt: Number(replacedAt) }
+}
+
+export interface DueFacts {
   claim: Claim
-  expiresAt: number
+  expiredAt: number
   isBeingDeleted: boolean
+  stays: readonly Stay[]
 }
 
-/** A `cleanup` that the user types has no wait. Automatic cleanup takes the longer of its own and the box's. */
-export type Cleaner = 'typed' | { graceMs: number }
+/** From when this cleanup deletes the box, in ms; `Infinity` if time alone never makes it due. A box that never became ready has no wait. */
+export const dueAt = ({ claim, expiredAt, isBeingDeleted, stays }: DueFacts, deleter: 'cleanup' | 'automatic'): number =>
+  isBeingDeleted ? 0 : Math.max(expiredAt, staysUntil(isReady(claim) ? deleter : 'cleanup', stays))
 
-const waitEnd = ({ claim, expiresAt }: DueFacts, cleaner: Cleaner): number => {
-  if (!isReady(claim)) return 0
-  const { boxState = '', replacedAt = 0, wakeMs = 0 } = notesOf(claim)
-  const rule = ruleOf(boxState)
-  const end = expiresAt + (rule.kind === 'expiry' ? rule.graceSeconds + 1 : 0) * 1000
-  if (cleaner === 'typed') return end
-  const waitMs = Math.max(cleaner.graceMs, storedWaitMs(claim))
-  return Math.max(end + Number(wakeMs), end + waitMs, Number(replacedAt) + waitMs)
-}
-
-/** In ms; null if time alone never makes it due. An unfinished create or removal is due once its command has released the claim's lock. */
-export const cleanupDueAt = (facts: DueFacts, cleaner: Cleaner): number | null => {
-  if (facts.isBeingDeleted) return 0
-  const { until } = decideStay({ ...facts, waitsUntil: waitEnd(facts, cleaner) })
-  return until === Infinity ? null : until
+/** Null if automatic cleanup leaves the box. */
+export const automaticAt = (facts: DueFacts): number | null => {
+  const { claim, isBeingDeleted } = facts
+  const isOff = isReady(claim) && !isBeingDeleted && storedWaitMs(claim) === Infinity
+  const at = dueAt(facts, 'automatic')
+  return notesOf(claim).autoCleanup === undefined || isOff || at === Infinity ? null : at
 }
 
 /** After its idle timeout, a box whose client died during a command can be used until its grace period or its TTL ends. */

@@ -1,12 +1,15 @@
 /** Decides what `cleanup` does with a lease that has a valid claim. Dry runs and real runs use the same function. */
+import { iso } from '../../lib/iso-time.ts'
 import { wasInCascade } from '../keeping/launch.ts'
 import type { ReadMember } from '../keeping/member.ts'
 import { findSigns } from '../keeping/rule.ts'
 import { signsWith, signText, type SignCode } from '../keeping/signs.ts'
+import { listStays, type Stay, stayFor, stayReasons } from '../lease/stay.ts'
 import { isReady, type Claim } from './claim-file.ts'
 import { whyNotLabelled } from './claim.ts'
 import { decideExpiry } from './expiry.ts'
-import { decideDirect, directReasons } from './table.ts'
+import { waitKey } from './labels.ts'
+import { decideDirect, directReasons, graceMsOf } from './table.ts'
 import type { GuardState } from './guard-files.ts'
 
 /**
@@ -26,6 +29,7 @@ export const cleanupReasons = {
   busy: { action: 'skip', text: 'another command is operating on it' },
   claim_changed: { action: 'skip', text: 'its claim changed during cleanup' },
   unsaved: { action: 'skip', text: 'a run could not save its results, so its files stay for a week' },
+  waiting: { action: 'skip', text: 'it has expired, but still waits' },
   held: { action: 'skip', text: 'its deletion is blocked' },
   absence_unproved: { action: 'skip', text: 'it was not found, but its deletion is not verified yet' },
   not_stopped: { action: 'report', text: 'it has expired, but has not stopped' },
@@ -82,12 +86,26 @@ const decideRemains = (labels: Readonly<Record<string, string>> | null, creating
   return nowMs > Number(labels?.['created_at']) * 1000 + creatingMs ? verdictOf('remains') : verdictOf('not_expired')
 }
 
-/** The expiry rules and the keep rule for a box without a local claim. Its user was never asked, so it is kept like an orphan. */
+/** The wait that a Docker box has in its labels. The state `expired` means that its TTL has ended a command, which adds the grace period. */
+const labelledStay = (labels: Readonly<Record<string, string>>, nowMs: number): Stay | null => {
+  const { state = '', expires_at: expiry, [waitKey]: seconds } = labels
+  if (seconds === undefined) return null
+  const expiredAt = Number(expiry) * 1000 + graceMsOf(state === 'expired' ? 'running' : state)
+  return stayFor('automatic', listStays({ waits: { expiredAt, waitMs: Number(seconds) * 1000 } }), nowMs)
+}
+
+/** Continues "The box ...". */
+export const waitText = ({ reason, until }: Stay): string =>
+  reason === 'waiting' ? `waits until ${iso(until)}` : `${stayReasons[reason]}, and waits until ${iso(until)}`
+
+/** The expiry rules, the wait and the keep rule for a box without a local claim. Its user was never asked, so it is kept like an orphan. */
 export const decideUnclaimed = ({ head, others, ownerKind, cascadeKinds, creatingMs }: UnclaimedGroup, nowMs: number): CleanupVerdict => {
   const labels = head.labels ?? null
   const hasMachine = head.resource.kind === ownerKind
   const decision = hasMachine ? decideExpiry(head, nowMs) : decideRemains(labels, creatingMs, nowMs)
   if (decision.action === 'skip') return decision
+  const stay = labelledStay(labels ?? {}, nowMs)
+  if (stay !== null) return { ...verdictOf('waiting'), why: `it has expired, but ${waitText(stay)}` }
   const members = [head, ...others]
   const signs = findSigns({
     members,
@@ -129,19 +147,23 @@ export interface CleanupFacts {
   /** Why the listing of its account was incomplete; null if it was complete. */
   listingGap: string | null
   blockedBy: string | null
-  /** A `run` on this machine is executing a command in the box. */
-  liveRun: boolean
   /** By the ledger. */
   isKept: boolean
-  /** Within the last week, a run could not save its results. */
-  isUnsaved: boolean
+  /** The reason to stay that stops this cleanup now. */
+  stay: Stay | null
   nowMs: number
 }
 
-const byLabels = (
-  { labels, guard }: BoxRead & { kind: 'present' },
-  { claim, liveRun, isKept, isUnsaved, nowMs }: CleanupFacts,
-): CleanupVerdict => {
+const verdictOfStay = (stay: Stay, { leaseID }: Claim): CleanupVerdict => {
+  const stop = `"leasehold stop ${leaseID}" deletes it now`
+  if (stay.reason === 'kept') return verdictOf('keep')
+  if (stay.reason === 'in_use') return verdictOf('busy', 'a "leasehold run" on this machine is still running a command in it')
+  if (stay.reason === 'open') return verdictOf('busy', 'a program on this machine has it open')
+  if (stay.reason === 'unsaved' || stay.reason === 'unreturned') return verdictOf('unsaved', stop)
+  return { ...verdictOf('waiting'), why: `it has expired, but ${waitText(stay)}; ${stop}` }
+}
+
+const byLabels = ({ labels, guard }: BoxRead & { kind: 'present' }, { claim, isKept, stay, nowMs }: CleanupFacts): CleanupVerdict => {
   const decision = decideExpiry({ labels, guard, isKept }, nowMs)
   // The creating command keeps the lock until the claim is ready. This process has the lock, so that command has exited without handing out
   // the box. The exception is `running`, which no create writes: then the claim is outdated, or the box was adopted elsewhere.
@@ -150,8 +172,7 @@ const byLabels = (
   if (labels === null || decision.action === 'skip') return decision
   const wrong = whyNotLabelled(labels, claim)
   if (wrong !== null) return verdictOf('not_ours', wrong)
-  if (liveRun) return verdictOf('busy', 'a "leasehold run" on this machine is still running a command in it')
-  if (isUnsaved) return verdictOf('unsaved', `"leasehold stop ${claim.leaseID}" deletes it now`)
+  if (stay !== null) return verdictOfStay(stay, claim)
   return verdictOf(decision.reason, `state=${labels['state'] ?? ''}, expires_at=${labels['expires_at'] ?? ''}`)
 }
 

@@ -9,6 +9,8 @@ interface Topic {
   trouble: (row: CleanupRow) => string | null
   fine: string
   remedy: string
+  /** Replaces a remedy that names `cleanup`, which would also delete the boxes that still wait. */
+  remedyByStop?: (stop: string, row: CleanupRow) => string
 }
 
 const byReason =
@@ -23,6 +25,10 @@ const topics: readonly Topic[] = [
     trouble: byReason('gone', 'never_made', 'absence_unproved'),
     fine: 'none found',
     remedy: 'run "leasehold cleanup", which removes a claim once the deletion of its box is verified',
+    remedyByStop: (stop, { reason }) =>
+      reason === 'never_made'
+        ? 'nothing was created for it, so it needs no action'
+        : `run "${stop}", which removes the claim once the deletion of its box is verified`,
   },
   {
     name: 'boxes without a claim',
@@ -44,6 +50,7 @@ const topics: readonly Topic[] = [
     trouble: (row) => (row.action === 'delete' || row.reason === 'held' ? row.why : null),
     fine: 'none found',
     remedy: 'run "leasehold cleanup" to delete those not protected by a hold or freeze',
+    remedyByStop: (stop, { reason }) => `${reason === 'held' ? 'once the block is lifted, run' : 'run'} "${stop}" to delete it`,
   },
   {
     name: 'guards',
@@ -55,8 +62,11 @@ const topics: readonly Topic[] = [
   },
 ]
 
-/** One check for each problem of each box, so that none hides another. An empty result is only ok if everything could be read (I5). */
-export const directChecks = ({ decisions, problems }: CleanupReport): DoctorCheck[] => {
+/**
+ * One check for each problem of each box, so that none hides another. An empty result is only ok if everything could be read.
+ * @param stopOf the command that deletes one box. It is given while any box still waits
+ */
+export const directChecks = ({ decisions, problems }: CleanupReport, stopOf?: (leaseID: string) => string): DoctorCheck[] => {
   const gaps = problems.map((message): DoctorCheck => ({
     name: 'inventory',
     level: 'error',
@@ -65,10 +75,11 @@ export const directChecks = ({ decisions, problems }: CleanupReport): DoctorChec
   }))
   const unseen = problems.length > 0 || decisions.some(({ reason }) => reason === 'unreadable' || reason === 'other_account')
   const checks = topics.flatMap((topic): DoctorCheck[] => {
-    const { name, level, remedy } = topic
+    const { name, level, remedyByStop } = topic
     const found = decisions.flatMap((row) => {
       const why = topic.trouble(row)
       const who = [row.leaseID ?? row.cloudID, row.slug && `(${row.slug})`].filter(Boolean).join(' ')
+      const remedy = stopOf && remedyByStop && row.leaseID !== null ? remedyByStop(stopOf(row.leaseID), row) : topic.remedy
       return why === null ? [] : [{ name, level, message: `${who}: ${why}`, remedy }]
     })
     return found.length > 0 || unseen ? found : [{ name, level: 'ok', message: topic.fine, remedy: null }]

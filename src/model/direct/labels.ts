@@ -34,6 +34,9 @@ export const movingLabels = (facts: MovingFacts): MovingLabels => ({
 /** Under the reserved prefix, so that no user can make a brokered box look like a direct one. */
 const doorKey = 'leasehold_door'
 
+/** On a Docker box: for how many seconds after its expiry it waits, as of its creation. Other data folders have no other record of that. */
+export const waitKey = 'leasehold_wait_secs'
+
 /** The labels that a direct box is created with. */
 export const directLabels = (facts: DirectFacts, user: Record<string, string>): Record<string, string> => {
   const { owner: _owner, ...common } = brokeredLabels(

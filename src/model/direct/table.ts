@@ -63,6 +63,12 @@ const expiryPattern = new RegExp(`^[1-9][0-9]{0,${directTable.expiryDigits - 1}}
 export const ruleOf = (state: string): DirectRule =>
   directTable.rows.find((row) => row.states.includes(lower(state)))?.rule ?? directTable.otherwise
 
+/** How long after `expires_at` the table first says `delete` for this state. It counts whole seconds. */
+export const graceMsOf = (state: string): number => {
+  const rule = ruleOf(state)
+  return rule.kind === 'expiry' ? (rule.graceSeconds + 1) * 1000 : 0
+}
+
 const reasonOf = (labels: Readonly<Record<string, string>> | null, nowSeconds: number): DirectReason => {
   if (labels === null) return 'labels_unreadable'
   if (Object.keys(labels).length === 0) return 'labels_missing'

@@ -3,9 +3,6 @@ import type { Clocks } from '../lease/clocks.ts'
 import { isTreeName } from '../lease/tree-name.ts'
 import type { MovingFacts } from './labels.ts'
 
-/** How long automatic cleanup leaves such a box, unless `autoCleanup` is set. It covers a weekend. */
-export const wakeWindowMs = 3 * 86_400_000
-
 interface Reusable {
   provider: string
   reuse?: string | null | undefined

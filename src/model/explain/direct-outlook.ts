@@ -5,6 +5,7 @@ import { changesSomething, decideCleanup, type CleanupFacts } from '../direct/cl
 import { directDeadlineMs, directLifetimeSeconds } from '../direct/lifetime.ts'
 import { decideEndAtTtl } from '../direct/touch.ts'
 import { firesWithinMs } from '../keeping/backstop.ts'
+import { type Stay, stayFor, staysUntil } from '../lease/stay.ts'
 import type { Cause, Outlook } from './forecast.ts'
 import { step, stopStep, type Step } from './next-step.ts'
 
@@ -24,10 +25,13 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   liveRun: boolean
   /** A hold or a freeze blocks its deletion at the TTL. */
   isBlocked: boolean
-  unsavedUntil: number
+  /** Its reasons to stay once it is no longer in use. */
+  reasons: readonly Stay[]
+  /** A program on this machine has it open. */
+  isOpen: boolean
   /** It is the current box of a work tree, whose next run starts it again after its expiry. */
   wakes: boolean
-  /** By `cleanupDueAt`; null if automatic cleanup leaves this box. */
+  /** By `automaticAt`; null if automatic cleanup leaves this box. */
   autoCleanupAt: number | null
   /** The `autoCleanup` of the command that asks; null if it is off. */
   graceMs: number | null
@@ -63,11 +67,18 @@ const guardNotes = ({ sight, keepsFiles }: DirectFacts): string[] => {
   return [`The box has stopped${keepsFiles ? ', and still has its files' : ''} (${sight.guard.why}).`]
 }
 
+const detachedNote = 'It has the output of a detached command, so automatic cleanup leaves it for a week after its expiry.'
+const reasonNotes: Partial<Record<Stay['reason'], string>> = {
+  unsaved: 'A run did not finish saving its results, so its files stay for a week.',
+  detached: detachedNote,
+  output: detachedNote,
+}
+
 export const directOutlook = (facts: DirectFacts): Outlook => {
-  const { claim, sight, autoCleanupAt, unsavedUntil, nowMs: now } = facts
+  const { claim, sight, autoCleanupAt, reasons, nowMs: now } = facts
   const id = claim.leaseID
   const decideAt = (nowMs: number) =>
-    decideCleanup({ ...facts, nowMs, isUnsaved: nowMs < unsavedUntil, listingGap: null, blockedBy: null, liveRun: false })
+    decideCleanup({ ...facts, nowMs, stay: stayFor('cleanup', reasons, nowMs), listingGap: null, blockedBy: null })
   const [present, eventual] = [decideAt(now), decideAt(Number.MAX_SAFE_INTEGER)]
   const guard = guardCauses(facts)
   const notes = guardNotes(facts)
@@ -86,7 +97,7 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   // The table counts whole seconds, and says `delete` from the one after the deadline.
   const expiredAt = (directDeadlineMs(box?.labels ?? {}) ?? 0) + 1000
   const attached = attachedCause(facts)
-  const dueAt = changesSomething(present) && !attached ? now : Math.max(now, attached?.dueAt ?? expiredAt, unsavedUntil)
+  const dueAt = changesSomething(present) && !attached ? now : Math.max(now, attached?.dueAt ?? expiredAt, staysUntil('cleanup', reasons))
   const hasStopped = box?.guard?.kind === 'ended'
   // Automatic cleanup deletes no box for its expiry while that box runs.
   const willStop = hasStopped || guard.length > 0 || box === null || eventual.reason === 'removal_unfinished'
@@ -110,7 +121,8 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
     )
   if (automatic.length > 0 && (facts.graceMs ?? Infinity) > storedWaitMs(claim))
     notes.push('The box was leased with a shorter autoCleanup than is set here, and commands without your setting apply that one.')
-  if (unsavedUntil > now) notes.push('A run did not finish saving its results, so its files stay for a week.')
+  notes.push(...reasons.flatMap(({ reason, until }) => (until > now && reasonNotes[reason]) || []))
+  if (facts.isOpen) notes.push('A program has the box open, and no cleanup deletes it until that program closes it.')
   if (attached && !attached.onlyStops) return { causes: [attached], notes, next }
   return { causes: [...(attached ? [attached] : guard), { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }
 }

@@ -1,6 +1,4 @@
 /** Results that a run was asked to bring home, and that may exist only in its box. */
-import { notesOf } from '../direct/auto-cleanup.ts'
-import type { Claim } from '../direct/claim-file.ts'
 import { capSeconds, defaultIdleSeconds } from '../lease/clocks.ts'
 import type { Signature } from './sync.ts'
 
@@ -27,19 +25,13 @@ export interface UnsavedEdits {
 
 export type Unsaved =
   | UnsavedEdits
-  /** Paths or patterns, relative to the box's working folder. */
-  | { kind: 'download'; paths: string[] }
+  /** Paths or patterns, relative to the box's working folder. `absent`: those of them that the box did not have. */
+  | { kind: 'download'; paths: string[]; absent?: string[] }
   /** The command's outcome is unknown, so any file may be a result. */
   | { kind: 'unknown' }
 
 /** `at`: when the run last tried to save it, in ms. */
 export type UnsavedResult = Unsaved & { at: number }
-
-const unsavedMs = 7 * 86_400_000
-
-/** Until when cleanup spares the box, in ms. Only a Docker or process box is spared, because a cloud would bill the week. */
-export const unsavedUntil = (claim: Claim, results: readonly UnsavedResult[]): number =>
-  notesOf(claim).autoCleanup ? Math.max(...results.map(({ at }) => at)) + unsavedMs : -Infinity
 
 /** The idle timeout that lets a `--sync-back` outlast a pause; null to leave it. The cap itself stands for a detached command. */
 export const idleSecondsForEdits = (lease: { idleTimeoutSeconds: number; ttlSeconds: number }): number | null =>
@@ -48,6 +40,10 @@ export const idleSecondsForEdits = (lease: { idleTimeoutSeconds: number; ttlSeco
     : null
 
 export const unsavedPaths = (result: Unsaved): string[] => (result.kind === 'unknown' ? undefined : result.paths) ?? [wholeTree]
+
+/** The paths of a download that the box may have. */
+export const pathsToDownload = (result: Unsaved): string[] =>
+  result.kind === 'download' ? result.paths.filter((path) => !result.absent?.includes(path)) : []
 
 /** Whether a command's run left the entry, and not a fetch, and no sync has followed. */
 export const isOfUnfinishedRun = ({ state, before, branch, base }: UnsavedEdits): boolean =>

@@ -108,7 +108,7 @@ const withMeaning = async (context: EngineContext, actor: Actor, given: HoldInpu
     const slug = await store.read((session) => resolveSlug(session, actor, targetID, { use: 'hold', now }))
     if (slug.kind === 'lease' || slug.newestId !== null || slug.message !== null) return given
   }
-  const key = await findResource(context, actor, targetID, new AbortController().signal).catch((error: unknown) => {
+  const key = await findResource(context, actor, targetID, new AbortController().signal, 'hold').catch((error: unknown) => {
     // A box can be held by its own key while its Engine is down.
     if (hasCode(error, 'backend_unavailable') && /\/leasehold-\w+-\d+$/.test(targetID)) return null
     throw error
@@ -194,8 +194,12 @@ const holdIdOf = async (tx: Tx, actor: Actor, key: string): Promise<string> => {
  * Blocked removals are retried at once, and protected resources are classified again. Idempotent.
  * @throws LeaseholdError forbidden, not_found
  */
-export const removeHold = async (context: EngineContext, actor: Actor, key: string, reason?: string): Promise<HoldView> => {
+export const removeHold = async (context: EngineContext, actor: Actor, given: string, reason?: string): Promise<HoldView> => {
   requireOperator(actor)
+  const isKnown = (await context.store.write((tx) => holdIdOf(tx, actor, given))).startsWith('hd_')
+  // Only the provider knows the present name of a container that was renamed.
+  const found = isKnown ? null : await findResource(context, actor, given, new AbortController().signal).catch(() => null)
+  const key = found ?? given
   const row = await context.store.write(async (tx) => {
     const id = await holdIdOf(tx, actor, key)
     const hold = await holdById(tx, id)
