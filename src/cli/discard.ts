@@ -20,7 +20,7 @@ const question = ({ members, deletes = members, signs }: KeepingView): string =>
 const outcome = ({ name, isOrphan }: KeepingView, collector: Collector): string =>
   isOrphan
     ? `Approved the deletion of ${printable(name)} for a day. Sweeps in delete mode will delete it after a quarantine.\n`
-    : `Approved the deletion of ${printable(name)}. ${collector === 'cleanup' ? 'Resume the deletion with "leasehold stop ID", with the id of its lease' : `Follow it with "leasehold explain ${printable(name)}"`}.\n`
+    : `Approved the deletion of ${printable(name)}. ${collector === 'cleanup' ? `Run "leasehold stop ${printable(name)}" to delete it` : `Follow it with "leasehold explain ${printable(name)}"`}.\n`
 
 export const define = (command: Command, cli: Cli): void => {
   command

@@ -15,9 +15,9 @@ const afterLostAnswer = async () => {
 
 it('resumes a removal whose delete call had no answer', async () => {
   const { world, lease, left } = await afterLostAnswer()
-  expect((await world.run('status')).out).toContain('leasehold cleanup')
+  expect((await world.run('status')).out).toContain('unfinished deletions')
   expect((await world.cleanup()).decisions).toMatchObject([{ outcome: 'gone' }])
-  expect((await world.run('status')).out).not.toContain('leasehold cleanup')
+  expect((await world.run('status')).out).not.toContain('unfinished deletions')
   expect([left(), world.claims.list().claims]).toEqual([[], []])
   expect((await world.run(`receipt ${lease.id}`)).out).toContain('had no answer')
 })

@@ -17,7 +17,7 @@ it('deletes a labelled box that stop and cleanup leave, after a confirmation', a
   expect(world.machines()).toEqual([cloudID])
   expect(await world.run(`discard ${id} --reason copied --yes`)).toMatchObject({
     status: 0,
-    out: expect.stringContaining('Run "leasehold cleanup"'),
+    out: expect.stringMatching(/Run "leasehold stop lh_\w+"/),
   })
   await world.cleanup()
   expect(world.machines()).toEqual([])

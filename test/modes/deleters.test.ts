@@ -1,9 +1,21 @@
 /** Every caller that can open a removal of a lease's box, against every reason for a box to stay. ARCHITECTURE.md lists the callers. */
 import { readFileSync } from 'node:fs'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { attachBox } from '../../src/library/index.ts'
+import { detachedRecord } from '../../src/store/detached.ts'
+import { unsavedRecord } from '../../src/store/unsaved.ts'
 import { sh } from '../cli/boxes/checkout.ts'
 import { modes, openComputer, slow } from './world.ts'
+
+const day = 24 * 60
+
+const attach = ({ environment, root }, id) => {
+  const folder = process.cwd()
+  process.chdir(`${root}/a`)
+  const attaching = attachBox(id, { environment })
+  process.chdir(folder)
+  return attaching
+}
 
 /** Each leaves a box of the work tree, on a branch of its own. */
 const reasons = {
@@ -12,65 +24,109 @@ const reasons = {
   held: ({ ok }, flags) => ok(`warmup ${flags}`).then(() => ok('hold add held --reason evidence')),
   retained: ({ ok }, flags) => ok(`warmup ${flags}`).then(() => ok('stop retained --retain')),
   unsaved: ({ cli }, flags) => cli(`run ${flags} --download missing -- true`),
-  detached: ({ ok }, flags) => ok(`run ${flags} --detach -- sleep 600`),
+  undownloaded: ({ cli }, flags) => cli(`run ${flags} --download pipe --download-to ../to -- mkfifo pipe`),
+  unread: ({ ok }, flags) => ok(`run ${flags} --detach -- true`),
+  read: ({ ok }, flags) => ok(`run ${flags} --detach -- true`).then(() => ok('logs read --follow')),
   attached: ({ begin }, flags) => begin(flags),
+  open: planted((computer, id) => lock(computer, id, 'session')),
 }
 const all = Object.keys(reasons)
 
+function planted(plant) {
+  return async (computer, flags) => {
+    const { id } = await computer.json(`warmup ${flags}`)
+    await plant(computer, id, computer.claims.privateFiles(id).folder)
+  }
+}
+const lock = async ({ claims }, id, kind) => onTestFinished(await claims.locked(id, (file) => file.lockRun(kind)))
+const download = (absent) => planted((_, _id, folder) => unsavedRecord(folder).add({ kind: 'download', paths: ['out'], absent }))
+const detached = (state) => planted((_, _id, folder) => detachedRecord(folder).write({ id: 'one', state }))
+
+/** A simulated cloud machine runs no commands, so it gets the records that they would leave. */
+const onCloud = {
+  ...reasons,
+  unsaved: download(['out']),
+  undownloaded: download([]),
+  unread: detached('unread'),
+  read: detached('read'),
+  attached: planted((computer, id) => lock(computer, id, 'run')),
+}
+
 const twice =
-  (line) =>
+  (line, ...more) =>
   async ({ cli }) => {
-    await cli(line)
-    await cli(line)
+    await cli(line, 'a', ...more)
+    await cli(line, 'a', ...more)
   }
 const eachBox = (work) => async (computer, ids) => {
   for (const id of ids) await work(computer, id)
 }
-const afterTtl = (minutes, work) => async (computer, ids) => {
-  await computer.pass(minutes)
-  await work(computer, ids)
-}
-const heartbeats = eachBox(({ cli }, id) => cli(`heartbeat ${id}`))
 const fromLibrary = (end) =>
-  eachBox(async ({ environment, root }, id) => {
-    const folder = process.cwd()
-    process.chdir(`${root}/a`)
-    const attaching = attachBox(id, { environment, provider: 'process' })
-    process.chdir(folder)
-    await attaching.then(
+  eachBox((computer, id) =>
+    attach(computer, id).then(
       (box) => box[end](),
       (error) => expect(error.code).toBe('lease_ended'),
-    )
-  })
+    ),
+  )
+const stopByName = (variables) => async (computer) => {
+  for (const { reuse, state } of await computer.json('list'))
+    if (state === 'active') await twice(`stop --reuse ${reuse}`, variables)(computer)
+}
+const askForBox = async ({ ok, json }) => ok(`stop ${(await json('warmup --slug asks')).id}`)
+const answering = (answer) => twice('cleanup', {}, async () => answer)
 
-/** By the first column of the table in ARCHITECTURE.md: what the caller does, and the boxes that stay. */
+const blocked = ['held', 'retained']
+const inUse = ['attached', 'open']
+const lasting = ['kept', ...blocked, ...inUse]
+const unsaved = ['unsaved', 'undownloaded']
+const detachedOutput = ['unread', 'read']
+
+/**
+ * By the first column of the table in ARCHITECTURE.md. Each step has the minutes that pass, what the caller then does, the boxes that stay,
+ * and the cloud machines that stay if those differ. An idle box expires after 30 minutes, and one with a detached command after 90.
+ */
 const callers = {
-  '`stop ID`': { act: eachBox((computer, id) => twice(`stop ${id}`)(computer)), stay: ['held'] },
-  '`stop --mine`': { act: twice('stop --mine --yes'), stay: ['held', 'retained'] },
+  '`stop ID`': { steps: [[0, eachBox((computer, id) => twice(`stop ${id}`)(computer)), ['held']]] },
+  '`stop --mine`': { steps: [[0, twice('stop --mine --yes'), blocked]] },
   '`stop --reuse`, for the box that has the name': {
-    async act(computer) {
-      for (const { reuse } of await computer.json('list')) await twice(`stop --reuse ${reuse}`)(computer)
-    },
-    stay: ['held', 'attached'],
+    steps: [
+      [0, stopByName({}), [...blocked, ...inUse, 'undownloaded']],
+      [0, stopByName({ CI: 'true' }), [...blocked, ...inUse]],
+    ],
   },
-  "`stop --reuse .`, for the work tree's other boxes": { act: twice('stop --reuse .'), stay: all.slice(1) },
-  '`release()`': { act: fromLibrary('release'), stay: ['held', 'retained'] },
+  "`stop --reuse .`, for the work tree's other boxes": { steps: [[0, twice('stop --reuse .'), [...lasting, ...unsaved, 'unread']]] },
+  '`release()`': { needsShell: true, steps: [[0, fromLibrary('release'), blocked]] },
   'The end of `run`, disposal and rollback': {
-    async act(computer, ids) {
-      await fromLibrary(Symbol.asyncDispose)(computer, ids)
-      await eachBox(({ cli }, id) => cli(`run --id ${id} -- true`))(computer, ids)
-      await computer.ok('run -- true')
-    },
-    stay: all,
+    needsShell: true,
+    steps: [
+      [0, fromLibrary(Symbol.asyncDispose), all],
+      [0, eachBox(({ cli }, id) => cli(`run --id ${id} -- true`)), all],
+      [0, ({ ok }) => ok('run -- true'), all],
+    ],
   },
-  'A heartbeat after the TTL': { mode: 'direct', act: afterTtl(100, heartbeats), stay: all },
-  '`cleanup`': { mode: 'direct', act: afterTtl(100, twice('cleanup')), stay: ['kept', 'held', 'retained', 'unsaved', 'attached'] },
+  'A heartbeat after the TTL': {
+    mode: 'direct',
+    steps: [[100, eachBox(({ cli }, id) => cli(`heartbeat ${id}`)), all, ['kept', ...blocked]]],
+  },
+  '`cleanup`': {
+    mode: 'direct',
+    steps: [
+      [40, answering('n'), all, lasting],
+      [60, answering('n'), [...lasting, ...unsaved, ...detachedOutput], lasting],
+      [0, answering('y'), [...lasting, ...unsaved], lasting],
+      [7 * day, twice('cleanup'), lasting],
+    ],
+  },
   'Automatic cleanup': {
     mode: 'direct',
-    act: afterTtl(160, twice('run -- true')),
-    stay: ['kept', 'held', 'retained', 'unsaved', 'attached'],
+    steps: [
+      [80, askForBox, all],
+      [80, askForBox, [...lasting, ...unsaved, ...detachedOutput], all],
+      [7 * day - 100, askForBox, [...lasting, ...detachedOutput], all],
+      [100, askForBox, lasting, all],
+    ],
   },
-  "A coordinator's expiry": { mode: 'coordinator', act: ({ pass }) => pass(100), stay: ['held', 'retained'] },
+  "A coordinator's expiry": { mode: 'coordinator', steps: [[100, () => {}, blocked]] },
 }
 
 it('covers the callers that ARCHITECTURE.md lists', () => {
@@ -78,20 +134,26 @@ it('covers the callers that ARCHITECTURE.md lists', () => {
   expect([...section.matchAll(/^\| (.*?) \|/gm)].slice(1).map(([, first]) => first)).toEqual(Object.keys(callers))
 })
 
-const rows = modes.flatMap((mode) => Object.keys(callers).flatMap((name) => ((callers[name].mode ?? mode) === mode ? [[mode, name]] : [])))
+const rows = Object.entries(callers).flatMap(([name, { mode, needsShell }]) =>
+  (mode ? [mode] : modes).flatMap((one) => (needsShell ? ['process'] : ['process', 'simulated']).map((provider) => [one, provider, name])),
+)
 
-it.each(rows)('in mode %s, %s leaves the boxes that it must, and deletes the others', slow, async (mode, name) => {
-  const computer = await openComputer(mode, { provider: 'process' })
-  const { root, json, settle } = computer
-  for (const [slug, leave] of Object.entries(reasons)) {
+it.each(rows)('in mode %s on %s, %s leaves the boxes that it must, and deletes the others', slow, async (mode, provider, name) => {
+  const computer = await openComputer(mode, { provider })
+  const { root, json, settle, pass } = computer
+  const isCloud = provider === 'simulated'
+  for (const [slug, leave] of Object.entries(isCloud ? onCloud : reasons)) {
     sh(`${root}/a`, `git init -q; git checkout -qb ${slug}`)
     await leave(computer, `--reuse . --slug ${slug}`)
   }
   sh(`${root}/a`, 'git checkout -qb other')
   const ids = (await json('list')).map(({ id }) => id)
   expect(ids).toHaveLength(all.length)
-  await callers[name].act(computer, ids)
-  await settle()
-  const left = (await json('list')).filter(({ cleanup }) => cleanup.state !== 'gone').map(({ slug }) => slug)
-  expect(new Set(left)).toEqual(new Set(callers[name].stay))
+  for (const [at, [minutes, act, stay, cloudStay = stay]] of callers[name].steps.entries()) {
+    if (minutes > 0) await pass(minutes)
+    await act(computer, ids)
+    await settle()
+    const left = (await json('list')).filter(({ cleanup }) => cleanup.state !== 'gone').map(({ slug }) => slug)
+    expect(new Set(left), `step ${at + 1}`).toEqual(new Set(isCloud ? cloudStay : stay))
+  }
 })

@@ -18,15 +18,15 @@ withEachEngine('waking', () =>
       return { ...computer, id, slug, cloudID }
     }
 
-    it('wakes with its files for days on end, and is deleted three days after its last expiry', async () => {
+    it('wakes with its files for days on end, and is deleted seven days after its last expiry', async () => {
       const { id, slug, cli, ok, json, pass, boxes, read } = await open()
       const warm = await ok('run -- true')
       expect(linesOf(warm.err)).toEqual([expect.not.stringContaining('stop')])
       await pass(2 * day)
       await ok('run -- true', 'b')
       const [{ expiresAt, expired }] = await json('list --state active')
-      expect([expired.box, Math.round((Date.parse(expired.cleanupAt) - Date.parse(expiresAt)) / 60_000)]).toEqual(['stopped', 3 * day])
-      expect((await ok('list')).out).toContain('active (stopped)')
+      expect([expired.box, Math.round((Date.parse(expired.cleanupAt) - Date.parse(expiresAt)) / 60_000)]).toEqual(['stopped', 7 * day])
+      expect((await ok('list')).out).toMatch(/ stopped +in /)
       expect((await json('explain .')).forecast.ends).toContainEqual(expect.objectContaining({ earliest: expired.cleanupAt }))
       for (const line of ['ssh . -- true', 'tunnel . 80', 'heartbeat .', `run --id ${id} -- true`])
         expect((await cli(line)).err).toContain('leasehold warmup --reuse .')
@@ -38,7 +38,7 @@ withEachEngine('waking', () =>
       expect((await cli('extend . --by 1h')).err).toContain('maximum TTL')
       await pass(2 * day)
       await ok('run --reuse . --sync-back')
-      await pass(3 * day)
+      await pass(7 * day)
       await ok('run -- true', 'b')
       expect(await boxes()).toEqual({ [slug]: 'stopped' })
       await pass(40)
@@ -112,10 +112,11 @@ withOwnDocker("another computer's cleanup --adopt-expired", () =>
     const engine = await dockerEngine()
     const [mine, other] = [await openComputer('direct', engine), await openComputer('direct', engine)]
     sh(`${mine.root}/a`, 'git init -q')
-    const warmup = (slug) => mine.json(`warmup --reuse . --slug ${slug}`)
+    const warmup = (slug) => mine.json(`warmup --reuse . --slug ${slug}`, 'a', { LEASEHOLD_AUTO_CLEANUP: '1s' })
     const leases = [await warmup('asleep'), await warmup('waking'), await warmup('awake')]
     for (const { id } of leases) await mine.ok(`heartbeat ${id} --idle 1s`)
     await expect.poll(mine.boxes).toEqual({ asleep: 'stopped', waking: 'stopped', awake: 'stopped' })
+    await other.pass(1)
     const queue = createEngineQueue(`${other.root}/direct/queue`)
     const turns = await Promise.all(
       Array.from({ length: engineSlots }, () => queue('remove', leases[0].scope, new AbortController().signal)),

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto'
 import { expect, it } from 'vitest'
-import { withDocker } from '../support/services/docker-suite.ts'
+import { withOwnDocker } from '../support/services/docker-suite.ts'
 import { tier } from '../support/tiers.ts'
 import { openWorkTree } from './work-tree-world.ts'
 import { modes, slow } from './world.ts'
@@ -15,14 +15,15 @@ const day = 24 * 60
 /** A renewal that would add less than 1% is skipped, so these are a minute short. */
 const [ttl, idle] = [89, 29]
 
-const manualTime = (mode, { name, isKept, expiresAt, unsavedAt = -Infinity }) => {
+const manualTime = (mode, { name, isKept, expiresAt, unsavedAt = -Infinity, heldUntil = -Infinity, detachedUntil }) => {
   if (mode === 'coordinator') return expiresAt
-  return isKept ? Infinity : Math.max(expiresAt + (name === 'dev' ? 60 : 3 * day), unsavedAt + 7 * day)
+  const wait = name === 'dev' && detachedUntil === undefined ? 60 : 7 * day
+  return isKept ? Infinity : Math.max(expiresAt + wait, unsavedAt + 7 * day, heldUntil + 7 * day)
 }
 
-withDocker('a random day in a work tree', () =>
+withOwnDocker('a random day in a work tree', () =>
   it.each(modes)(`loses no box early in mode %s (seed ${seed})`, { timeout: 3 * slow.timeout }, async (mode) => {
-    const { cli, ok, json, pass, boxes, begin, home } = await openWorkTree(mode)
+    const { cli, ok, json, pass, boxes, begin, home, docker, read } = await openWorkTree(mode)
     const [log, known, named] = [[], new Map(), new Map()]
     let [draws, skipped, branch] = [0, 0, 'main']
     const now = () => skipped + Date.now() / 60_000
@@ -45,6 +46,7 @@ withDocker('a random day in a work tree', () =>
         if (!mayGo(box)) expect(now(), story(box)).toBeGreaterThanOrEqual(Math.max(manualTime(mode, box), box.promisedAt))
         known.delete(box.id)
       }
+      for (const box of [...known.values()].filter(({ hasFile }) => hasFile)) expect(await read(box.id, 'mine'), story(box)).toBe('mine\n')
     }
     /** Runs a command that asks for a box by its name, and follows what that does to the box. */
     const use = async (reuse, command, facts = {}) => {
@@ -52,10 +54,10 @@ withDocker('a random day in a work tree', () =>
       const before = known.get(named.get(name))
       log.push(`uses ${name}`)
       const result = await command(`--reuse ${reuse} --no-sync`)
-      const { id, slug, keep } = await json(`status ${reuse}`)
+      const { id, slug, keep, cloudID } = await json(`status ${reuse}`)
       const outlivesExpiry = mode === 'direct' && (name !== 'dev' || before?.isKept)
       if (before && (outlivesExpiry || now() < before.expiresAt)) expect(id, story(before)).toBe(before.id)
-      const box = { isKept: false, ...known.get(id), id, slug, name, ...facts }
+      const box = { isKept: false, ...known.get(id), id, slug, cloudID, name, ...facts }
       box.expiresAt = startedAt + (startedAt < box.detachedUntil ? ttl : idle)
       expect(keep, story(box)).toBe(box.isKept)
       known.set(id, box)
@@ -63,13 +65,16 @@ withDocker('a random day in a work tree', () =>
       await explain(box)
       return { box, result }
     }
-    const run = (reuse, flags = '', facts = {}) => use(reuse, (own) => ok(`run ${own}${flags} -- true`), facts)
+    const run = (reuse, flags = '', facts = {}) =>
+      use(reuse, (own) => ok(`run ${own}${flags} -- echo mine > mine`), { ...facts, hasFile: true })
     /** Another repository's command then starts automatic cleanup, with a setting that must shorten nothing. */
     const pause = async (minutes) => {
       log.push(`${minutes} minutes pass`)
       await pass(minutes)
       skipped += minutes
       if (mode === 'direct') await ok('warmup --reuse other --slug other --keep', 'b', { LEASEHOLD_AUTO_CLEANUP: '1s' })
+      for (const { out, err } of mode === 'direct' ? [await cli('list'), await cli('doctor')] : [])
+        if (/"leasehold cleanup( --direct)?"/.test(out + err)) await cli('cleanup')
       await check()
     }
     const changeBranch = () => {
@@ -80,19 +85,70 @@ withDocker('a random day in a work tree', () =>
       log.push(`stops the boxes from ${branch}`)
       await cli('stop --reuse .')
       await cli('stop --reuse .')
-      const isWanted = (box) => box.name === 'dev' || box.isKept || box.unsavedAt || now() < box.detachedUntil
+      const isWanted = (box) => box.name === 'dev' || box.isKept || box.unsavedAt || box.isUnread
       await check((box) => named.get(branch) === box.id || !isWanted(box))
     }
 
+    const detach = (script) =>
+      use('.', (own) => ok(`run ${own} --detach --replace -- ${script}`), { detachedUntil: now() + ttl, isUnread: true })
+    /** Only without a coordinator does a box stop and wait. */
+    const whileAsleep = (work) => async () => {
+      const { box } = await run('.')
+      await pause(200)
+      await work(box)
+    }
+    const directActions = {
+      prune: whileAsleep(async () => {
+        await docker(pick(['network', 'system']), 'prune', '--force')
+        await run('.')
+      }),
+      freeze: whileAsleep(async () => {
+        await ok('freeze --reason incident')
+        await run('.')
+        await ok('freeze --lift')
+      }),
+      hold: whileAsleep(async (box) => {
+        if (box.isKept) return
+        const { id } = await json(`hold add ${box.id} --reason evidence`)
+        named.delete(box.name)
+        await run('.')
+        await pause(2 * day)
+        box.heldUntil = now()
+        await ok(`hold remove ${id}`)
+        await pause(6 * day)
+      }),
+    }
     const actions = {
+      ...(mode === 'direct' && directActions),
       lunch: () => run('dev').then(() => pause(pick([40, 80]))),
       async wake() {
         await run('.')
-        await pause(pick([100, day, 2 * day]))
+        await pause(pick([100, day, 6 * day]))
         await run('.')
       },
       keepLater: () => run('.').then(() => run('.', ' --keep', { isKept: true })),
-      detach: () => use('.', (own) => ok(`run ${own} --detach --replace -- sleep 600`), { detachedUntil: now() + ttl }),
+      detach: () => detach('sleep 600'),
+      async readLogs() {
+        const { box } = await detach('echo 42')
+        await expect.poll(() => docker('exec', box.cloudID, 'cat', `/tmp/.leasehold-${box.id}/status`)).toMatch(/^0 /)
+        changeBranch()
+        await tidy()
+        if (mode === 'direct') await pause(pick([200, 4 * day]))
+        expect((await ok(`logs ${box.id} --follow`)).out, story(box)).toBe('42\n')
+        box.isUnread = false
+      },
+      async rename() {
+        const { box } = await run('.')
+        await docker('rename', box.cloudID, 'evidence')
+        const { id } = await json('hold add evidence --reason evidence')
+        expect((await cli(`stop ${box.id}`)).status, story(box)).toBe(7)
+        await docker('rename', 'evidence', box.cloudID)
+        await check()
+        await ok(`hold remove ${id}`)
+        await ok(`stop ${box.id}`)
+        await check((one) => one === box)
+        named.delete(box.name)
+      },
       failDownload: () => use('.', (own) => cli(`run ${own} --download missing -- true`), { unsavedAt: now() - 1 }),
       async attach() {
         const { box, result: client } = await use(pick(['.', 'dev']), begin)

@@ -1,12 +1,13 @@
 /** The provider calls that direct mode makes on a box: reading it, and updating its labels. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
-import { copyAdvice } from '../../model/lease/stopped.ts'
+import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
 import { absenceCountsFrom, notVisibleYetText } from '../../model/provision/absence.ts'
 import { otherAccount } from '../../model/account.ts'
 import { expiresAt } from '../../model/lease/clocks.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { movingLabels, type MovingFacts } from '../../model/direct/labels.ts'
+import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { classifyLookUp } from '../../model/provision/index.ts'
 import { whyOtherIdentity } from '../../model/removal/ownership.ts'
@@ -140,5 +141,9 @@ export const updateLabels = async (
 /** The warning for a box whose guard cannot end it. */
 export const guardWarning = (leaseID: string, observed: BoxRead): string | null => {
   if (observed.kind !== 'present' || observed.guard?.kind !== 'unarmed') return null
-  return `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: delete it with "leasehold stop ${leaseID}"`
+  const provider = observed.labels?.['provider'] ?? ''
+  // A cleanup of Docker or process boxes would also delete those that still wait.
+  const isCleaned = !keepsFiles({ provider }) && decideDirect(observed.labels, Infinity).action === 'delete'
+  const later = isCleaned ? `, or with "leasehold cleanup --provider ${provider}" once it has expired` : ''
+  return `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: delete it with "leasehold stop ${leaseID}"${later}`
 }

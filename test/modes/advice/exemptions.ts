@@ -17,7 +17,7 @@ export const otherSubjects = [
 /** By reason: a part of each message that no situation prints. */
 export const exemptions = {
   'needs a cloud machine with SSH': ['box/login.ts: ; release the lease', 'box/setup.ts: the setup script'],
-  'is run by test/cli/hetzner.test.ts': ['"leasehold cleanup" once it has expired'],
+  'is run by test/cli/hetzner.test.ts': ['" once it has expired'],
   'is run by test/library/returns.test.ts': ['box/tree/abandoned.ts: End it with', 'count as unsaved until you repeat'],
   'is run by test/modes/develop.test.ts': ['leasing/run/watch.ts: Run'],
   'needs a wait of 30 seconds or more in real time': [

@@ -1,0 +1,141 @@
+/** The edges of a stopped box's wait: advice, other data folders, detached commands and holds. */
+import { describe, expect, it } from 'vitest'
+import { sh } from '../cli/boxes/checkout.ts'
+import { dockerEngine, withDocker, withOwnDocker } from '../support/services/docker-suite.ts'
+import { openWorkTree } from './work-tree-world.ts'
+import { modes, openComputer, slow } from './world.ts'
+
+const day = 24 * 60
+
+withOwnDocker('a box that still waits', () =>
+  describe('in a work tree', slow, () => {
+    const open = async (variables = {}) => {
+      const computer = await openComputer('direct', await dockerEngine())
+      sh(`${computer.root}/a`, 'git init -q')
+      const { id } = await computer.json('warmup --reuse . --slug asleep', 'a', variables)
+      return { ...computer, id }
+    }
+
+    it.each([{}, { LEASEHOLD_AUTO_CLEANUP: 'off' }])('is not overdue, and no advice deletes it, with %j', async (variables) => {
+      const { ok, cli, json, pass, boxes, follow } = await open(variables)
+      const overdue = async () => JSON.parse((await cli('doctor --json')).out).filter(({ name }) => name === 'overdue boxes')
+      const old = await json('warmup --slug old', 'b', { LEASEHOLD_AUTO_CLEANUP: 'off' })
+      await pass(day)
+      const stop = `"leasehold stop ${old.id} --reclaim"`
+      expect(await overdue()).toMatchObject([{ level: 'warning', remedy: expect.stringContaining(stop) }])
+      expect((await ok('warmup --slug new --keep', 'a', variables)).err).toContain(`stop ${old.id} --reclaim --direct`)
+      expect(await follow(await ok('list', 'a', variables))).toBe('stop')
+      expect([await overdue(), await boxes()]).toMatchObject([[{ level: 'ok' }], { asleep: 'stopped' }])
+      await pass(6 * day + 31)
+      expect(await overdue()).toMatchObject([{ remedy: expect.stringContaining('"leasehold cleanup"') }])
+    })
+
+    it('is listed before the one question of cleanup, and --yes skips that', async () => {
+      const { id, ok, pass, boxes } = await open()
+      await pass(day)
+      const questions = []
+      const decline = async (question) => String(questions.push(question))
+      const declined = await ok('cleanup', 'a', {}, decline)
+      expect([declined.err, declined.out]).toEqual([
+        expect.stringContaining(`${id} (asleep) waits until`),
+        expect.stringContaining('reason=waiting'),
+      ])
+      await ok('cleanup --dry-run', 'a', {}, decline)
+      expect(await boxes()).toEqual({ asleep: 'stopped' })
+      await ok('cleanup --yes', 'a', {}, decline)
+      expect([questions.length, await boxes()]).toEqual([1, {}])
+    })
+
+    it("outlasts another data folder's --adopt-expired until its wait ends", async () => {
+      const mine = await open()
+      const other = await openComputer('direct', await dockerEngine())
+      await Promise.all([mine.pass(7 * day), other.pass(7 * day)])
+      expect((await other.ok('cleanup')).err).not.toContain('--adopt-expired')
+      await other.ok('cleanup --adopt-expired')
+      expect(await mine.boxes()).toEqual({ asleep: 'stopped' })
+      await other.pass(40)
+      await other.ok('cleanup --adopt-expired')
+      expect(await mine.boxes()).toEqual({})
+    })
+
+    it('waits a week from the end of the hold under which it lost its name', async () => {
+      const { ok, pass, boxes } = await open()
+      const remains = async (minutes) => {
+        await pass(minutes)
+        await ok('warmup --reuse other --slug other --keep', 'b')
+        return 'asleep' in (await boxes())
+      }
+      await ok('hold add asleep --reason evidence')
+      await pass(day)
+      await ok('warmup --reuse . --slug asleep --keep')
+      await pass(9 * day)
+      await ok(`hold remove ${JSON.parse((await ok('hold list --json')).out)[0].id}`)
+      expect([await remains(7 * day - 5), await remains(10)]).toEqual([true, false])
+    })
+  }),
+)
+
+withDocker("a detached command's output", () =>
+  describe('in a box', slow, () => {
+    it('is read after the box has stopped, with the true status', async () => {
+      const { ok, cli, json, pass, boxes, docker } = await openWorkTree('direct')
+      await ok('run --detach --no-reuse --slug ends -- echo 41; echo 42; exit 3')
+      await ok('run --detach --no-reuse --slug runs -- echo begun; sleep 600')
+      await ok('warmup --no-reuse --slug none')
+      await expect.poll(async () => (await json('logs ends')).state).toBe('ended')
+      await expect.poll(async () => (await json('logs runs')).output).toBe('begun\n')
+      await pass(100)
+      expect(await cli('logs ends --follow --tail 1')).toMatchObject({ status: 3, out: '42\n', err: expect.stringContaining('status 3') })
+      expect(await json('logs runs')).toMatchObject({ state: 'lost', exitStatus: null, output: 'begun\n' })
+      expect([(await cli('logs runs --follow')).status, (await cli('logs none')).status]).toEqual([125, 4])
+      expect(await boxes()).toEqual({ ends: 'stopped', runs: 'stopped', none: 'stopped' })
+      await docker('rm', (await json('status ends')).cloudID)
+      expect(await cli('logs ends')).toMatchObject({ status: 1, err: expect.stringContaining('is lost') })
+    })
+
+    it('keeps the box from a stop on another branch until kill has stopped the command', async () => {
+      const { ok, cli, home, boxes } = await openWorkTree('direct')
+      await ok('run --detach --slug server -- sleep 600')
+      expect((await cli('run --detach --slug server -- true')).status).toBe(125)
+      await ok('logs server')
+      home('git checkout -qb other')
+      expect((await ok('stop --reuse .')).err).toContain('running or unread')
+      await ok('kill server')
+      await ok('stop --reuse .')
+      expect(await boxes()).toEqual({})
+    })
+  }),
+)
+
+withDocker('a hold by a Docker name', () =>
+  it.each(modes)('protects a renamed container, and is refused for a copy, in mode %s', slow, async (mode) => {
+    const engine = await dockerEngine()
+    const { ok, cli, json, docker, boxes } = await openComputer(mode, engine)
+    const { id, cloudID } = await json('warmup --slug box')
+    const [renamed, copy] = [`evidence-${id}`, `copy-${id}`]
+    await docker('rename', cloudID, renamed)
+    const labels = Object.entries(JSON.parse(await docker('inspect', '--format', '{{json .Config.Labels}}', renamed)))
+    await docker(
+      'create',
+      '--name',
+      copy,
+      ...labels.flatMap(([key, value]) => ['--label', `${key}=${String(value)}`]),
+      engine.image,
+      'true',
+    )
+    expect(await cli(`hold add ${copy} --reason evidence`)).toMatchObject({ status: 2, err: expect.stringContaining('no hold was added') })
+    await docker('rm', copy)
+    expect(await json(`hold add ${renamed} --reason evidence`)).toMatchObject({ targetID: `docker/engine/${cloudID}` })
+    expect((await ok(`explain ${renamed}`)).out).toContain(id)
+    expect([(await cli('stop box')).status, await boxes()]).toEqual([7, { box: 'running' }])
+    await ok(`hold remove ${renamed}`)
+    await ok(`stop ${id}`)
+    expect(await boxes()).toEqual({})
+  }),
+)
+
+it("says when the unsaved results of a coordinator's box are lost", slow, async () => {
+  const { cli, json } = await openComputer('coordinator', { provider: 'process' })
+  const { err } = await cli('run --slug box --download missing -- true')
+  expect(err).toContain(`fetch them before ${(await json('status box')).expiresAt}`)
+})
