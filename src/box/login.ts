@@ -11,7 +11,7 @@ import type { BoxContext } from './context.ts'
 import { BoxError } from './errors.ts'
 import { askProvider, isGone, leasePath } from './lease/get.ts'
 import { createLink, type Link } from './link.ts'
-import { waitForSetup } from './setup.ts'
+import { containerStartOf, waitForSetup } from './setup.ts'
 import { loadTransport } from './transport.ts'
 
 export interface ConnectOptions {
@@ -70,14 +70,17 @@ export const logIn = async (context: BoxContext, lease: LeaseView, options: Conn
     return { link: createLink(transport, access, enter, failure), setupFolder }
   }
 
-  const waitedForSetup = ({ open, shell }: Link, setupFolder: string): Promise<boolean> =>
-    waitForSetup({ folder: setupFolder, workFolder: shell(signal).folder, notes: privateFolder, open, signal, reporter }).catch(
-      (error: unknown) => {
-        if (options.failedSetup !== 'warn' || signal.aborted) throw error
-        reporter.warn(messageOf(error))
-        return false
-      },
-    )
+  const waitedForSetup = async ({ open, shell, access }: Link, setupFolder: string): Promise<boolean> => {
+    try {
+      const startedAt = await containerStartOf(access, signal)
+      const workFolder = shell(signal).folder
+      return await waitForSetup({ folder: setupFolder, workFolder, notes: privateFolder, startedAt, open, signal, reporter })
+    } catch (error) {
+      if (options.failedSetup !== 'warn' || signal.aborted) throw error
+      reporter.warn(messageOf(error))
+      return false
+    }
+  }
 
   let deadline = performance.now() + connectTimeoutMs
   const isPod = lease.provider === 'kubernetes'

@@ -77,5 +77,14 @@ export const readServiceLog = async (
   if (!hasServices(access)) throw invalidInput(access.kind === 'none' ? access.why : 'this box has no services; omit --service')
   const id = new Map(Object.entries(access.services)).get(name)
   if (id === undefined) throw invalidInput(`this box has no service "${name}"; it has ${Object.keys(access.services).join(', ')}`)
-  await (await docker()).readServiceLog(access, id, options)
+  const { readServiceLog: read } = await docker()
+  const outcome = await read(access, id, options).catch((error: unknown) => {
+    options.signal.throwIfAborted()
+    throw new BoxError('box_unreachable', `cannot read the log of service ${name}: ${messageOf(error)}`)
+  })
+  if (outcome === 'removed')
+    throw new BoxError(
+      'service_failed',
+      `service ${name} has no log: its container was removed, as by a prune. Repeat your run to start it again`,
+    )
 }

@@ -1,11 +1,12 @@
 /** Waits for the result of a box's setup script. */
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { messageOf } from '../client/errors.ts'
 import { collect } from '../lib/remote/marks.ts'
 import type { Open } from '../lib/remote/transport.ts'
 import { awaitSetup } from '../model/provision/setup.ts'
+import type { Access } from '../model/wire/index.ts'
 import type { Reporter } from './context.ts'
 import { BoxError } from './errors.ts'
 
@@ -16,20 +17,37 @@ export interface SetupWait {
   workFolder?: string | null
   /** The lease's private folder on this machine. A success is noted there, so that later commands need not ask the box. */
   notes: string
+  /** When a container started. A new or restarted one may run the script again, so a success counts only for one start. */
+  startedAt?: string
   open: Open
   signal: AbortSignal
   reporter: Pick<Reporter, 'info' | 'notice'>
 }
 
+/** Empty for other kinds of box. If the time cannot be read, the result matches no note, so the box itself is asked. */
+export const containerStartOf = async (access: Access, signal: AbortSignal): Promise<string> => {
+  if (access.kind !== 'docker') return ''
+  const { startTimeOf } = await import('../providers/docker/enter.ts')
+  return (await startTimeOf(access, signal).catch(() => null)) ?? `unknown at ${Date.now()}`
+}
+
 const problems: Record<string, string> = { killed: 'was killed, or the box was restarted', unstarted: 'did not start within 10 minutes' }
 
+/** Nothing repeats the script in a container that was restarted by hand, so its earlier success stands. */
+const unlessNotRepeated = `[ -d "$1" ] || sleep 1
+[ -d "$1" ] || { echo 'ended 0'; exit 0; }
+`
+
 /** @returns whether the script was still running. @throws BoxError setup_failed unless it has succeeded */
-export const waitForSetup = async ({ folder, workFolder, notes, open, signal, reporter }: SetupWait): Promise<boolean> => {
+export const waitForSetup = async (wait: SetupWait): Promise<boolean> => {
+  const { folder, workFolder, notes, startedAt = '', open, signal, reporter } = wait
   const note = join(notes, 'setup-succeeded')
-  if (existsSync(note)) return false
+  const succeededAt = existsSync(note) ? readFileSync(note, 'utf8') : null
+  if (succeededAt === startedAt) return false
+  const script = succeededAt === null ? awaitSetup : unlessNotRepeated + awaitSetup
   let [seen, waited] = ['', false]
   const watch = async (): Promise<{ output: string; errors: string }> => {
-    const channel = await open(['/bin/sh', '-c', `[ -z "$2" ] || mkdir -p -- "$2"\n${awaitSetup}`, 'leasehold', folder, workFolder ?? ''])
+    const channel = await open(['/bin/sh', '-c', `[ -z "$2" ] || mkdir -p -- "$2"\n${script}`, 'leasehold', folder, workFolder ?? ''])
     const collecting = collect(channel, '', signal)
     channel.stdout.on('data', (text: string) => {
       seen += text
@@ -44,7 +62,7 @@ export const waitForSetup = async ({ folder, workFolder, notes, open, signal, re
   const [, result, log = ''] = /^ended (\w+)\n(.*)/ms.exec(output) ?? []
   if (result === '0') {
     mkdirSync(notes, { recursive: true, mode: 0o700 })
-    writeFileSync(note, '')
+    writeFileSync(note, startedAt)
     return waited
   }
   const unknown = `could not be checked (${errors.trim() || 'the connection was lost'})`

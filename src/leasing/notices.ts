@@ -2,14 +2,14 @@
 import { heartbeatWarning } from '../client/heartbeat.ts'
 import { counted } from '../lib/counted.ts'
 import { formatDuration } from '../lib/duration.ts'
-import { restartText } from '../model/lease/stopped.ts'
+import { restartText, type Started } from '../model/lease/stopped.ts'
 import type { Capped, LeaseView } from '../model/wire/index.ts'
 
 export type Notice =
   | ({ code: 'capped' } & Omit<Capped, 'warning'>)
   | { code: 'slug_changed' | 'slug_taken'; wanted: string; given: string }
   | { code: 'expired_boxes'; count: number }
-  | { code: 'box_restarted'; lease: LeaseView; outcome: 'restarted' | 'resumed' }
+  | { code: 'box_restarted'; lease: LeaseView; outcome: Started }
   | { code: 'box_replaced'; lease: LeaseView; why: string }
   | { code: 'heartbeat_failed'; lease: LeaseView; error: unknown }
   | { code: 'timeout_exceeds_ttl'; lease: LeaseView; leftMs: number }

@@ -6,7 +6,7 @@ import { beat } from '../client/heartbeat.ts'
 import { type CallOptions, patiently } from '../client/index.ts'
 import { leasePath } from '../client/leases.ts'
 import { defaultIdleSeconds, defaultTtlSeconds, normaliseSeconds } from '../model/lease/clocks.ts'
-import { copyAdvice, keepsFiles, type Stopped } from '../model/lease/stopped.ts'
+import { copyAdvice, keepsFiles, notStarted, type Stopped, stoppedOf } from '../model/lease/stopped.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import { type Holder, markInUse } from './holder.ts'
 import { keepRenewing } from './renew.ts'
@@ -47,11 +47,8 @@ export const wakeIfExpired = async (holder: Holder, lease: LeaseView, request: L
     idleSeconds: normaliseSeconds('idleTimeoutSeconds', request.idleTimeoutSeconds, defaultIdleSeconds).seconds,
     keep: false,
   }
-  reportStart(
-    holder,
-    lease,
-    await holder.direct?.wake(lease.id, wanted, { intent, isForCommand: false, autoCleanup: autoCleanupOf(holder) }),
-  )
+  const wake = await holder.direct?.wake(lease.id, wanted, { intent, isForCommand: false, autoCleanup: autoCleanupOf(holder) })
+  reportStart(holder, lease, stoppedOf(wake ?? notStarted))
 }
 
 /** Whether the box is known to have stopped, with its files still readable. */

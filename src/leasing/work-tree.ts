@@ -8,7 +8,15 @@ import type { LeaseRequest } from '../client/create.ts'
 import { ApiError } from '../client/errors.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { hex } from '../lib/ids.ts'
-import { differingAspects, forAllBranches, isSharedByBranches, thisTree, treeName, treePrefix } from '../model/lease/tree-name.ts'
+import {
+  changedOptions,
+  differingAspects,
+  forAllBranches,
+  isSharedByBranches,
+  thisTree,
+  treeName,
+  treePrefix,
+} from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
 
@@ -117,7 +125,8 @@ export const resolveThisTree = async (holder: Holder, name: string, { orDeleted 
 }
 
 /** Says why a work tree that had a box got a new one. @param installs the caller is about to install dependencies in it */
-export const reportNewVariant = async (holder: Holder, { id, reuse = '' }: LeaseView, installs = false): Promise<void> => {
+export const reportNewVariant = async (holder: Holder, created: LeaseView, installs = false): Promise<void> => {
+  const { id, reuse = '' } = created
   const others = (await treeLeases(holder)).filter((lease) => lease.id !== id)
   const compared = others.map((lease) => ({ lease, differences: differingAspects(reuse, lease.reuse ?? '') }))
   const [nearest] = compared.toSorted((a, b) => a.differences.length - b.differences.length)
@@ -127,7 +136,10 @@ export const reportNewVariant = async (holder: Holder, { id, reuse = '' }: Lease
   const unkept = lease.expired ? 'has expired' : 'expires as usual'
   const end = lease.keep ? `is kept, and stays until "leasehold stop ${lease.id}"` : unkept
   const isEitherShared = [reuse, lease.reuse ?? ''].some(isSharedByBranches)
-  const names = differences.map((aspect) => (aspect === 'branch' && isEitherShared ? 'branch or reuse setting' : aspect))
+  const names = differences.flatMap((aspect) => {
+    if (aspect === 'options' || aspect === 'machine') return changedOptions(aspect, lease, created)
+    return aspect === 'branch' && isEitherShared ? 'branch or reuse setting' : aspect
+  })
   holder.reporter.notice(`this work tree has a new box, because its ${names.join(' and ')} changed; ${lease.slug} ${end}`)
   if (installs && names.join() === 'branch' && (await currentBranch(holder)) !== '')
     holder.reporter.info('to give all branches one new box and one install, set "reuse: worktree" in .leasehold.yml')

@@ -177,6 +177,8 @@ withEachEngine('both modes', () =>
       await box.detach()
 
       await docker('rm', cloudID)
+      // A direct box that has all its volumes would be repaired.
+      await docker('volume', 'rm', await docker('volume', 'ls', '--quiet', '--filter', `name=${cloudID}.*guard`))
       expect((await ok('warmup --reuse dev --slug two')).err).toContain(`The earlier one, ${id}, was not reused`)
       expect(await read(id, 'out/a.log')).toBe('1\n')
       await ok(`stop ${id}`)
@@ -195,7 +197,7 @@ withEachEngine('both modes', () =>
       makeBusybox(root, (await dockerEngine()).host, image)
       await docker('pause', cloudID)
       const { err } = await ok('warmup --reuse dev --slug other --label a=b --idle 1m')
-      expect(err).toMatch(/resumed\n.*its image is \w{12}, not the current .*its slug .*a=b.*longer idle timeout/)
+      expect(err).toMatch(/resumed\n.*its image is \w{12}, not the current .*its slug .*a=b.*\n.*longer idle timeout/)
       await ok('backend update boxes --set network=internal')
       expect(await cli('run --reuse dev -- true')).toMatchObject({ status: 125, err: expect.stringContaining('is own, not internal') })
       await docker('network', 'create', id)

@@ -1,4 +1,5 @@
 /** A work tree's expired box is started again by its next run. */
+import { writeFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { createEngineQueue, engineSlots } from '../../src/engine/budget/engine-queue.ts'
 import { sh } from '../cli/boxes/checkout.ts'
@@ -57,6 +58,8 @@ withEachEngine('waking', () =>
       expect((await cli('stop --reuse .')).err).toContain('bring home. Copy its files')
       await ok('hold remove .')
       await docker('rm', cloudID)
+      expect((await cli('stop --reuse .')).err).toContain('Retry with')
+      await docker('volume', 'rm', await docker('volume', 'ls', '--quiet', '--filter', `name=${cloudID}.*guard`))
       expect((await cli('stop --reuse .')).err).toContain('bring home. Copy its files')
     })
 
@@ -71,12 +74,15 @@ withEachEngine('waking', () =>
     })
 
     it.each([
-      ['is held', ({ ok }) => ok('hold add . --reason evidence --for 1m'), 'a hold or freeze'],
+      ['is held', ({ ok }) => ok('hold add . --reason evidence --for 1m'), 'preserves it as it is'],
       ['differs from a new one', ({ ok }) => ok('backend update boxes --set network=internal'), 'its network is own'],
       [
         'fails to start',
-        async ({ docker, json }) => docker('network', 'rm', '--force', (await json('status .')).cloudImmutableID),
-        'it is no longer running',
+        async ({ docker, root, cloudID }) => {
+          writeFileSync(`${root}/sh`, '')
+          await docker('cp', `${root}/sh`, `${cloudID}:/bin/sh`)
+        },
+        'did not start again',
       ],
     ])('is replaced, and keeps its deletion time, if it %s', async (_, change, why) => {
       const computer = await open()
@@ -88,6 +94,34 @@ withEachEngine('waking', () =>
       await pass(2)
       expect((await json(`status ${id}`)).expired).toEqual({ ...expired, wakes: false })
       expect((await json('cleanup')).decisions).toContainEqual(expect.objectContaining({ leaseID: id, outcome: 'gone' }))
+    })
+
+    it('wakes under a freeze, and without the name of its image', async () => {
+      const { id, docker, ok, json, pass } = await open()
+      await pass(40)
+      await ok('freeze --reason incident')
+      await docker('tag', `leasehold-work-tree:${process.pid}`, `leasehold-renamed:${process.pid}`)
+      await docker('rmi', `leasehold-work-tree:${process.pid}`)
+      expect((await json('status .')).expired.wakes).toBe(true)
+      await ok('run -- test -e /notes')
+      expect((await json('status .')).id).toBe(id)
+    })
+
+    it('does not differ after a detached run, and names the option that takes a new box', async () => {
+      const { ok } = await open()
+      await ok('run --detach --ttl 4h -- true')
+      expect((await ok('run --ttl 1h --idle 10m -- true')).err).not.toContain('warning')
+      expect((await ok('run --slug mine -- true')).err).toContain('because its slug changed')
+    })
+
+    it('says how to reach a held box, once the name has moved', async () => {
+      const { id, ok, pass, follow } = await open()
+      await ok('hold add . --reason evidence --for 14d')
+      await pass(40)
+      const { err } = await ok('run -- test ! -e /notes')
+      const advice = /To enter it.*?\. /.exec(err)[0].replace(/ssh \w+/, '$& -- true')
+      expect(await follow({ out: '', err: advice })).toBe('stop hold ssh')
+      expect((await ok(`ssh ${id} -- cat /notes`)).out).toBe('mine\n')
     })
 
     it('keeps its name while the Engine cannot be read, and after a failed replacement', async () => {

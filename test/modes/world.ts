@@ -85,7 +85,8 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
   const passDirectly = async (ms) => {
     const [{ offset_ms: offset }] = sql(`update clock set offset_ms = offset_ms + ${ms} returning offset_ms`)
     await skipProcessTime(processBoxes(), ms, Date.now() + offset)
-    for (const id of await running()) {
+    const services = await listed('{{.ID}}', 'ps', '--filter', 'label=leasehold.service')
+    for (const id of (await running()).filter((one) => !services.includes(one))) {
       const labels = currentLabels({}, `${await docker('exec', id, 'sh', '-c', skipTime, 'sh', String(ms / 1000))}\n`)
       if (decideDirect(labels, Date.now() + offset).action === 'skip') continue
       // The guard may have woken by itself.

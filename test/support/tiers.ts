@@ -70,7 +70,7 @@ const partlyRelease = [
   'test/prune/apply/advice.test.ts',
   'test/prune/sweep/previews.test.ts',
   'test/leasing/endings.test.ts',
-  'test/modes/{rules,waking,work-day}.test.ts',
+  'test/modes/{repair,rules,waking,work-day}.test.ts',
   'test/simulation/prune.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/{cli/boxes,conformance}/docker.test.ts',

@@ -15,7 +15,7 @@ import { providerOf } from '../context.ts'
 import { explainSubject, explanationView } from '../explain/index.ts'
 import { conclusionNode } from '../explain/types.ts'
 import { leaseFacts } from '../facts.ts'
-import { readStopped } from '../leases/stopped.ts'
+import { holdOn, readStopped } from '../leases/stopped.ts'
 import { readBox } from './box.ts'
 import { removalOf } from './cleanup.ts'
 import { dueAtOf } from './due.ts'
@@ -73,7 +73,7 @@ const outlookOf = async (
     ttlEndsAt: hardEnd(facts),
     liveRun: notesOf(claim).boxState === 'running' && (await hasLiveRun(runtime, lease.id)),
     isBlocked: endOfBlocks(blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze')) > hardEnd(facts),
-    wakes: canWake(lease, { hasName: lease.reuse_key !== null, isBlocked: blocks.length > 0 }),
+    wakes: canWake(lease, { hasName: lease.reuse_key !== null, isHeld: (await holdOn(runtime.context, record)) !== null }),
     autoCleanupAt: dueAtOf(runtime, { ...record, claim }),
     graceMs,
   })

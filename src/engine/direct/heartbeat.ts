@@ -14,6 +14,7 @@ import type { LockedClaim } from '../../store/claims.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { cannotExtend, recordExtension } from '../leases/extend.ts'
+import { holdOn } from '../leases/stopped.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from './box.ts'
 import { timeOf, withClaim, type DirectRuntime } from './runtime.ts'
@@ -82,7 +83,8 @@ const endExpired = async (
     await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at })
     await finish(runtime, file, claim, 0)
   }
-  const next = canWake(lease, { hasName: lease.reuse_key !== null, isBlocked }) ? `. ${wakeAdvice}` : '; create a new lease'
+  const isHeld = (await holdOn(runtime.context, record)) !== null
+  const next = canWake(lease, { hasName: lease.reuse_key !== null, isHeld }) ? `. ${wakeAdvice}` : '; create a new lease'
   const files = box.keepsFiles ? `. ${copyAdvice(lease.id)}` : ''
   return new LeaseholdError('lease_expired', `cannot renew ${lease.id}: ${why}${next}${files}`)
 }

@@ -7,7 +7,7 @@ import { decideTouch } from '../../model/direct/touch.ts'
 import { isWakeable } from '../../model/direct/wake.ts'
 import { isExpired } from '../../model/lease/clocks.ts'
 import type { Life, Renewal } from '../../model/lease/reuse.ts'
-import type { Stopped } from '../../model/lease/stopped.ts'
+import { notStarted, type Wake } from '../../model/lease/stopped.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { isRemote } from '../backends/remote-access.ts'
@@ -22,7 +22,7 @@ import { type DirectHeartbeat, heartbeatDirect } from './heartbeat.ts'
 import { loadRecord } from './record.ts'
 import { restartDirect } from './restart.ts'
 import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
-import { wakeDirect } from './wake.ts'
+import { type NoWake, wakeDirect } from './wake.ts'
 
 /** The lock is that of a claim which never exists. A create can hold it for minutes. */
 export const withName = async <T>(runtime: DirectRuntime, name: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> => {
@@ -43,7 +43,9 @@ const lifeOf = async (runtime: DirectRuntime, file: LockedClaim): Promise<Life> 
   if (record.instance.state !== 'busy' || (read.kind === 'claim' && !isReady(read.claim))) return 'over'
   const [observed, stopped] = [await readBox(runtime, record), await readStopped(runtime.context, record)]
   const present = observed.kind === 'present' ? observed : null
-  if (observed.kind === 'absent' || (stopped ? stopped.why !== null : present?.guard?.kind === 'ended')) return 'over'
+  const cannotRestart = stopped !== null && stopped.why !== null
+  const guardHasEnded = stopped === null && present?.guard?.kind === 'ended'
+  if (observed.kind === 'absent' || cannotRestart || guardHasEnded) return 'over'
   const decision = decideTouch(facts, present?.labels ?? movingLabels({ ...facts, state: 'ready' }), {}, await timeOf(runtime))
   if (decision.kind !== 'move') return 'over'
   return decision.to.keep ? 'endless' : 'limited'
@@ -60,10 +62,10 @@ const renew = async (
   box: LeasedBox,
   { ttlSeconds, idleSeconds, keep }: Renewal & { keep: boolean },
   { intent, isForCommand, autoCleanup }: NamedOptions,
-): Promise<Stopped | null> => {
+): Promise<Wake> => {
   const { id, ttl_seconds: before } = box.lease
-  const stopped = await restartDirect(runtime, box, intent)
-  if (stopped?.outcome === 'dead') return stopped
+  const restarted = await restartDirect(runtime, box, intent)
+  if ('why' in restarted) return restarted
   // One write of the box's labels claims, renews and extends it.
   const beat: DirectHeartbeat = { intent, keep, autoCleanup, idleTimeoutSeconds: idleSeconds, onlyIfDue: true }
   // A cloud's machine is marked after the sync, because a client that dies leaves it the long grace period, which is billed.
@@ -78,39 +80,42 @@ const renew = async (
     if (hasCode(error, 'cannot_extend')) return heartbeatDirect(runtime, id, beat)
     throw error
   })
-  return stopped
+  return restarted
 }
+
+const isNoWake = (wake: Wake | NoWake): wake is NoWake => wake.outcome === 'not-live' || wake.outcome === 'not-expired'
 
 const wake = async (
   runtime: DirectRuntime,
   leaseID: string,
   { ttlSeconds, idleSeconds, keep }: Wanted,
   { intent, isForCommand, autoCleanup }: NamedOptions,
-): ReturnType<typeof wakeDirect> => {
+): Promise<Wake | NoWake> => {
   const state = isForCommand ? 'running' : 'ready'
   // The heartbeat adds `keep`, so that a failed start cannot leave a box that never expires.
   const woken = await wakeDirect(runtime, leaseID, { ttlSeconds, idleSeconds, keep: false, state }, intent)
-  if (woken && woken.stopped?.outcome !== 'dead')
+  if (isNoWake(woken) || 'why' in woken) return woken
+  try {
     await heartbeatDirect(runtime, leaseID, { intent, keep, autoCleanup, state, onlyIfDue: true })
-  return woken
+    return woken
+  } catch (error) {
+    if (!hasCode(error, 'lease_expired', 'lease_ended')) throw error
+    return { outcome: 'failed', why: 'it expired again right after its start, so it needs a longer idle timeout or TTL' }
+  }
 }
 
 const isAsleep = async ({ context }: DirectRuntime, { lease }: LeasedBox): Promise<boolean> =>
   isWakeable(lease) && lease.keep === 0 && isExpired(lease.expires_at, await context.store.now())
 
-/** For a command that needs the work tree's box and must not create one. Null unless the box had stopped. */
-export const wakeExisting = async (
-  runtime: DirectRuntime,
-  leaseID: string,
-  wanted: Wanted,
-  options: NamedOptions,
-): Promise<Stopped | null> => {
+/** For a command that needs the work tree's box and must not create one. */
+export const wakeExisting = async (runtime: DirectRuntime, leaseID: string, wanted: Wanted, options: NamedOptions): Promise<Wake> => {
   const record = await loadRecord(runtime, leaseID)
-  if (!(await isAsleep(runtime, record))) return null
+  if (!(await isAsleep(runtime, record))) return notStarted
   const drift = await driftOf(runtime.context, record)
   if (drift.length > 0 && (await withClaim(runtime, leaseID, (file) => lifeOf(runtime, file))) === 'over')
     return { outcome: 'dead', why: `it has expired, and differs from a new box: ${drift.map(({ text }) => text).join('; ')}` }
-  return (await wake(runtime, leaseID, wanted, options))?.stopped ?? null
+  const woken = await wake(runtime, leaseID, wanted, options)
+  return isNoWake(woken) ? notStarted : woken
 }
 
 export const namedDirectly = (runtime: DirectRuntime, options: NamedOptions): NamedBoxes => ({
@@ -118,16 +123,18 @@ export const namedDirectly = (runtime: DirectRuntime, options: NamedOptions): Na
   wakes: isWakeable,
   life: ({ lease }) => withClaim(runtime, lease.id, (file) => lifeOf(runtime, file)),
   async renew(box, renewal, wanted) {
-    const woken = (await isAsleep(runtime, box)) && (await wake(runtime, box.lease.id, wanted, options))
-    if (woken) return woken.stopped
+    if (await isAsleep(runtime, box)) {
+      const woken = await wake(runtime, box.lease.id, wanted, options)
+      if (!isNoWake(woken)) return woken
+    }
     try {
       return await renew(runtime, box, { ...renewal, keep: wanted.keep }, options)
     } catch (error) {
-      // It may have expired just now.
-      const mayWake = isWakeable(box.lease) && hasCode(error, 'lease_expired', 'lease_ended')
-      const late = mayWake && (await wake(runtime, box.lease.id, wanted, options))
-      if (!late) throw error
-      return late.stopped
+      if (!isWakeable(box.lease) || !hasCode(error, 'lease_expired', 'lease_ended')) throw error
+      // It may have expired or stopped just now.
+      const late = await wake(runtime, box.lease.id, wanted, options)
+      if (late.outcome === 'not-live') throw error
+      return late.outcome === 'not-expired' ? { outcome: 'failed', why: 'it stopped while it was being renewed' } : late
     }
   },
   leave: ({ lease }) => markReplaced(runtime, lease.id, options.autoCleanup),

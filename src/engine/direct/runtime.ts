@@ -35,7 +35,7 @@ export interface RuntimeOptions {
   guard: string
 }
 
-export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot'> {
+export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot' | 'guard'> {
   context: EngineContext
   self: Self
   actor: Actor
@@ -74,6 +74,7 @@ export const openRuntime = async ({ context, self }: Engine, { claims, user, rep
     self,
     claims,
     repoRoot,
+    guard,
     actor: { name: user, role: 'admin', project: null, onlyLease: null },
     provision: provisionPipeline(context, upkeep, asDirect(guard)),
     remove: removePipeline({ ...context, direct: true }),

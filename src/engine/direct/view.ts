@@ -9,7 +9,7 @@ import { keepsFiles } from '../../model/lease/stopped.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { getLease } from '../leases/find.ts'
-import { callOnBox } from '../leases/stopped.ts'
+import { callOnBox, holdOn } from '../leases/stopped.ts'
 import { loadRemovals } from '../remove/load.ts'
 import { dueAtOf } from './due.ts'
 import { deletionBlock, type LeaseRecord, loadRecord } from './record.ts'
@@ -40,7 +40,8 @@ const withExpiry = async (runtime: DirectRuntime, lease: LeaseView): Promise<Lea
   const box = state === 'lost' ? 'stopped' : state
   const isBlocked = (await deletionBlock(runtime, record)) !== null
   const cleanupAt = isBlocked ? null : isoOrNull(cleanupAtOf(runtime, record))
-  const wakes = canWake(lease, { hasName: record.lease.reuse_key !== null, isBlocked, isLost: state === 'lost' })
+  const isHeld = (await holdOn(runtime.context, record)) !== null
+  const wakes = canWake(lease, { hasName: record.lease.reuse_key !== null, isHeld, isLost: state === 'lost' })
   return { ...lease, expired: { box, cleanupAt, wakes } }
 }
 

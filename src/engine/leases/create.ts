@@ -344,7 +344,7 @@ const create = async (
   if (!replayed && request.fleet !== null) await wakeFleet(context, request.project, request.fleet)
   const isShortened = !replayed && !reused && lease.ttl_seconds < request.ttlSeconds && (input.ttlSeconds ?? 0) > 0
   const shortened = isShortened ? [`the TTL was set to ${lease.ttl_seconds} s, the maxTtl of project "${lease.project}"`] : []
-  const warnings = [...request.warnings, ...shortened, ...notes, ...(reuse && left ? [await leaveNamed(reuse, left)] : [])]
+  const warnings = [...request.warnings, ...shortened, ...notes, ...(reuse && left ? [await leaveNamed(context, reuse, left)] : [])]
   return { lease: view, leaseToken: leaseToken(context.installation.secret, lease.id), warnings, replayed, reused }
 }
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { Life, Renewal } from '../../model/lease/reuse.ts'
-import type { Stopped } from '../../model/lease/stopped.ts'
+import { notStarted, type Wake } from '../../model/lease/stopped.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { extendLease } from './extend.ts'
@@ -18,7 +18,7 @@ export interface NamedBoxes {
   /** Renews nothing. */
   life(box: LeasedBox): Promise<Life>
   /** Starts the box if it has stopped, renews the lease, and extends it if it can. */
-  renew(box: LeasedBox, renewal: Renewal, wanted: Wanted): Promise<Stopped | null>
+  renew(box: LeasedBox, renewal: Renewal, wanted: Wanted): Promise<Wake>
   /** The box has lost its name. @returns when it is deleted, in ms; null if only the user deletes it */
   leave(box: LeasedBox): Promise<number | null>
   /** A box that is marked keep never expires. */
@@ -48,10 +48,11 @@ export const namedAtCoordinator = (context: EngineContext, actor: Actor): NamedB
     },
     async renew(box, { ttlSeconds, idleSeconds }) {
       const { lease } = box
-      if (lease.state === 'provisioning') return null
+      if (lease.state === 'provisioning') return notStarted
       const stopped = await restartAtCoordinator(context, box)
+      if ('why' in stopped) return stopped
       const why = await whyDead(box)
-      if (why !== null) return stopped?.outcome === 'dead' ? stopped : { outcome: 'dead', why }
+      if (why !== null) return { outcome: 'dead', why }
       await createHeartbeat(context)(actor, lease.id, idleSeconds > lease.idle_seconds ? { idleTimeoutSeconds: idleSeconds } : {})
       // Of several callers, one extends the lease and the others wait for it.
       for (let tries = 0; tries < extendTries && ttlSeconds > lease.ttl_seconds; tries += 1) {

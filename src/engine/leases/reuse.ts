@@ -10,12 +10,13 @@ import {
   type CreateOnly,
   decideReuse,
   endedByExpiry,
+  longerTimers,
   type NamedLease,
   reuseKey,
   type ReuseRequest,
   unappliedOptions,
 } from '../../model/lease/reuse.ts'
-import { copyAdvice, keepsFiles, restartText, type Stopped } from '../../model/lease/stopped.ts'
+import { copyAdvice, hasStarted, heldAdvice, keepsFiles, notStarted, restartText, type Wake } from '../../model/lease/stopped.ts'
 import { isTreeName } from '../../model/lease/tree-name.ts'
 import type { Job } from '../../model/oidc/job.ts'
 import type { Config } from '../../providers/contract.ts'
@@ -29,7 +30,7 @@ import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { driftOf } from './drift.ts'
 import { hasCode, type NamedBoxes } from './named-boxes.ts'
-import { isRenewable, type LeasedBox } from './stopped.ts'
+import { holdOn, isRenewable, type LeasedBox } from './stopped.ts'
 
 export interface Reuse extends ReuseRequest {
   key: string
@@ -49,7 +50,7 @@ interface Named extends LeasedBox {
 /** What was learnt about the named box before the transaction. */
 export interface Examined extends Pick<NamedLease, 'life' | 'drift'> {
   id: string
-  stopped: Stopped | null
+  wake: Wake
 }
 
 const namedLease = async (session: Session, { key, backend, scope, boxes }: Reuse, now: number): Promise<Named | null> => {
@@ -114,7 +115,18 @@ const findNamed = async ({ store }: EngineContext, reuse: Reuse, now: number): P
   })
 }
 
-/** The box is renewed only if the request can have it. Before the request is refused, or the name moves on, the box itself is asked. */
+const boxName = ({ name }: Reuse, id: string): string => `the box ${isTreeName(name) ? 'of this work tree' : `"${name}"`} (${id})`
+
+const notWoken = (reuse: Reuse, id: string, why: string): LeaseholdError =>
+  new LeaseholdError(
+    'backend_unavailable',
+    `${boxName(reuse, id)} could not be reused: ${why}. It keeps its files, so retry. For a new box, delete this one with "leasehold stop ${id}"`,
+  )
+
+/**
+ * Renews the named box if the request can have it. The box itself is read before the request is refused or the name moves.
+ * @throws LeaseholdError backend_unavailable if a retry may start the box
+ */
 export const renewNamed = async (context: EngineContext, reuse: Reuse): Promise<Examined | null> => {
   const { boxes } = reuse
   const now = await context.store.now()
@@ -122,14 +134,15 @@ export const renewNamed = async (context: EngineContext, reuse: Reuse): Promise<
   if (!named?.exists || !isLive(named.lease.state)) return null
   const unkept = named.facts.wakes ? 'limited' : named.facts.life
   const life = boxes.keepIsEndless && named.lease.keep === 1 ? 'endless' : unkept
-  const examined: Examined = { id: named.lease.id, life, drift: await driftOf(context, named), stopped: null }
+  const examined: Examined = { id: named.lease.id, life, drift: await driftOf(context, named), wake: notStarted }
   const decide = () => decideReuse({ ...named.facts, ...examined }, reuse, 'before', now)
   try {
     if (decide().kind !== 'reuse') examined.life = await boxes.life(named)
     const decision = decide()
     if (decision.kind !== 'reuse') return examined
-    examined.stopped = await boxes.renew(named, decision.renewal, reuse)
-    if (examined.stopped?.outcome === 'dead') return { ...examined, life: 'over' }
+    examined.wake = await boxes.renew(named, decision.renewal, reuse)
+    if (examined.wake.outcome === 'failed') throw notWoken(reuse, named.lease.id, examined.wake.why)
+    if (examined.wake.outcome === 'dead') return { ...examined, life: 'over' }
     return boxes.keepIsEndless && reuse.keep ? { ...examined, life: 'endless' } : examined
   } catch (error) {
     if (hasCode(error, 'lease_ended', 'lease_expired', 'lease_not_ready', 'cleanup_in_progress')) return { ...examined, life: 'over' }
@@ -137,15 +150,18 @@ export const renewNamed = async (context: EngineContext, reuse: Reuse): Promise<
   }
 }
 
-const differencesOf = ({ lease, attempt }: Named, reuse: Reuse, drift: readonly Drift[], now: number): string[] => {
+const optionsOf = (lease: LeaseRow, reuse: Reuse, now: number): CreateOnly => {
   const ttlSeconds = (hardEnd(leaseFacts(lease)) - now) / 1000
-  const has: CreateOnly = {
+  return {
     slug: reuse.asked.slug === lease.asked_slug ? lease.asked_slug : lease.slug,
     fleet: lease.fleet,
     labels: JSON.parse(lease.labels) as Record<string, string>,
     idleSeconds: Math.min(lease.idle_seconds, ttlSeconds),
     ttlSeconds,
   }
+}
+
+const differencesOf = ({ attempt }: Named, has: CreateOnly, reuse: Reuse, drift: readonly Drift[]): string[] => {
   const limit = reuse.keep ? identityOf(attempt)?.facts['destroyedAt'] : undefined
   const unkept = limit === undefined ? [] : [`the cloud destroys it at ${limit}, although it is kept`]
   return [...drift.map(({ text }) => text), ...unappliedOptions(has, reuse.asked), ...unkept]
@@ -168,12 +184,12 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
     await tx.db.updateTable('leases').set({ reuse_key: null }).where('reuse_key', '=', reuse.key).execute()
     const ending = known && known.life !== 'over' ? 'it has less than half of the TTL left' : 'it has expired or ended'
     const changes = decision?.kind === 'replace' ? decision.differences?.join('; ') : undefined
-    const why = known?.stopped?.outcome === 'dead' ? known.stopped.why : (changes ?? ending)
+    const why = known?.wake.outcome === 'dead' ? known.wake.why : (changes ?? ending)
     if (named?.exists && named.instance.state === 'busy') return { kind: 'free', left: { ...named, why } }
     return { kind: 'free', left: named && endedByExpiry(leaseFacts(named.lease), tx.now) ? named : null }
   }
   const { id } = named.lease
-  const box = `the box ${isTreeName(reuse.name) ? 'of this work tree' : `"${reuse.name}"`} (${id})`
+  const box = boxName(reuse, id)
   const next = `For a new box, ${isTreeName(reuse.name) ? '' : 'choose another name, or '}delete this one with "leasehold stop ${id}"`
   if (decision.kind === 'conflict') {
     const { differences, onlyKeyDiffers } = decision
@@ -183,25 +199,30 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
     })
   }
   if (reuse.keep) await tx.db.updateTable('leases').set({ keep: 1, updated_at: tx.now }).where('id', '=', id).execute()
-  const differences = differencesOf(named, reuse, known?.drift ?? [], tx.now)
-  const outcome = known?.stopped?.outcome
+  const has = optionsOf(named.lease, reuse, tx.now)
+  const differences = differencesOf(named, has, reuse, known?.drift ?? [])
+  // A work tree's box routinely has longer timers, as after `run --detach`.
+  const timers = isTreeName(reuse.name) ? [] : longerTimers(has, reuse.asked)
   const warnings = [
-    ...(outcome === 'restarted' || outcome === 'resumed' ? [restartText(id, outcome)] : []),
+    ...(known && hasStarted(known.wake) ? [restartText(id, known.wake.outcome)] : []),
     ...(decision.isShort ? [`${box} could not be extended, and ends in ${briefDuration(decision.leftMs)}`] : []),
     ...(differences.length > 0 ? [`${box} differs from a new one: ${differences.join('; ')}. ${next}`] : []),
+    ...(timers.length > 0 ? [`${box} keeps its longer ${timers.join(' and ')}`] : []),
   ]
   return { kind: 'reused', row: reuse.keep ? { ...named.lease, keep: 1 } : named.lease, warnings }
 }
 
 /** Says what becomes of the box that has lost the name. */
-export const leaveNamed = async ({ name, boxes }: Reuse, left: Left): Promise<string> => {
+export const leaveNamed = async (context: EngineContext, { name, boxes }: Reuse, left: Left): Promise<string> => {
   const { id } = left.lease
   const opening = `${isTreeName(name) ? 'this work tree has' : `"${name}" is`} a new box. The earlier one, ${id},`
   if (left.why === undefined) return `${opening} has expired, which deletes a box unless it is held`
   // The new lease is committed, so this must not fail its request.
   const until = await boxes.leave(left).catch(() => null)
   const files = keepsFiles(left.lease) ? ` ${copyAdvice(id)}.` : ''
+  const holdId = left.lease.provider === 'docker' ? await holdOn(context, left).catch(() => null) : null
+  const held = holdId === null ? '' : ` ${heldAdvice(id, holdId)}.`
   const end =
     until === null ? `It stays until you delete it, as with "leasehold stop ${id}"` : `Unless it is held, it is deleted after ${iso(until)}`
-  return `${opening} was not reused: ${left.why}.${files} ${end}`
+  return `${opening} was not reused: ${left.why}.${files}${held} ${end}`
 }

@@ -4,19 +4,21 @@ import { errorText } from '../../lib/redact.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
 import { isExpired } from '../../model/lease/clocks.ts'
 import { decideHeartbeat } from '../../model/lease/index.ts'
-import { type Stopped, whyNotRestarted } from '../../model/lease/stopped.ts'
+import { notStarted, stoppedOf, type Wake, whyNotRestarted } from '../../model/lease/stopped.ts'
 import { setupOf } from '../../model/provision/setup.ts'
+import { holdAmong } from '../../model/removal/blocks.ts'
 import type { AccessAnswer } from '../../model/wire/index.ts'
 import type { CallContext, Config, Provider, ResourceIdentity, StartRequest } from '../../providers/contract.ts'
 import { type AttemptRow, identityOf } from '../../store/attempts.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
+import { readObstacles } from '../../store/obstacles.ts'
 import { removalsOfLeases } from '../../store/removals.ts'
 import type { Actor } from '../actor.ts'
 import { type EngineContext, isSkipped, providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { leaseToken } from '../identity/lease-token.ts'
-import { holdBackstopSeconds, isOnHold } from '../keeping/deadline.ts'
+import { holdBackstopSeconds, holdTargetOf } from '../keeping/deadline.ts'
 import { refreshAccess } from './access.ts'
 import { accessTo, boxOfHolder } from './find.ts'
 
@@ -39,46 +41,50 @@ export const callOnBox = async <T>(
   return withDeadline(`reaching ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, new AbortController().signal, work)
 }
 
+/** The id of a hold on the box, or on anything that it belongs to. Null if there is none. */
+export const holdOn = async ({ store }: EngineContext, { lease, attempt }: LeasedBox): Promise<string | null> => {
+  const now = await store.now()
+  const { holds } = await store.read((session) => readObstacles(session, now))
+  return holdAmong(holds, holdTargetOf(lease, attempt))?.id ?? null
+}
+
 /** Null unless the box is known to have stopped. `why` it cannot be started again; null if it can. */
 export const readStopped = async (context: EngineContext, box: LeasedBox): Promise<{ why: string | null } | null> => {
   const state = await callOnBox(context, box, ({ stopped }, identity, call) => stopped?.state(identity, box.config, call)).catch(() => null)
   if (!state || state === 'running') return null
   if (!providerOf(context, box.lease.provider).stopped?.start) return { why: 'it is no longer running' }
-  const now = await context.store.now()
-  return { why: whyNotRestarted({ state, isOnHold: await context.store.read((session) => isOnHold(session, box, now)) }) }
+  return { why: whyNotRestarted({ state, holdId: await holdOn(context, box) }) }
 }
 
-/** The caller has checked that the box is kept or has not expired. @param why from `readStopped` */
-export const startBox = async (
-  context: EngineContext,
-  box: LeasedBox,
-  why: string | null,
-  request: StartRequest,
-): Promise<Stopped | null> => {
-  if (why !== null) return { outcome: 'dead', why }
+const notRestarted = (why: string): string => `it is no longer running, and did not start again: ${why}`
+
+/** The caller has checked that the box is kept or has not expired, and that `readStopped` finds no obstacle. */
+export const startBox = async (context: EngineContext, box: LeasedBox, request: StartRequest): Promise<Wake> => {
   const { instance, config } = box
   const whole = { ...request, ...(instance.setup !== null && { setup: setupOf(instance.setup, instance.ref) }) }
   try {
     const outcome = await callOnBox(context, box, ({ stopped }, identity, call) => stopped?.start?.(identity, whole, config, call))
     await refreshAccess(context, box.lease, box.attempt)
-    return outcome ? { outcome } : null
+    if (outcome === undefined) return notStarted
+    return typeof outcome === 'string' ? { outcome } : { outcome: 'dead', why: notRestarted(errorText(outcome.refusal)) }
   } catch (error) {
-    return { outcome: 'dead', why: `it is no longer running, and did not start again: ${errorText(error)}` }
+    return { outcome: 'failed', why: notRestarted(errorText(error)) }
   }
 }
 
 export const isRenewable = ({ lease, instance }: LeasedBox, now: number): boolean =>
   decideHeartbeat(leaseFacts(lease), instance.state === 'terminating', now).kind === 'accepted'
 
-/** Null if the box runs, or its lease has ended. */
-export const restartAtCoordinator = async (context: EngineContext, box: LeasedBox): Promise<Stopped | null> => {
+/** Starts nothing if the box runs, or its lease has ended. */
+export const restartAtCoordinator = async (context: EngineContext, box: LeasedBox): Promise<Wake> => {
   const { lease, instance } = box
   const isRetained = lease.release_deletes === 0
-  if (instance.state !== 'busy' || !(isRetained || isRenewable(box, await context.store.now()))) return null
+  if (instance.state !== 'busy' || !(isRetained || isRenewable(box, await context.store.now()))) return notStarted
   const stopped = await readStopped(context, box)
-  if (stopped === null) return null
+  if (stopped === null) return notStarted
+  if (stopped.why !== null) return { outcome: 'dead', why: stopped.why }
   const hasToken = instance.fleet === null && !withholdsToken(lease.labels)
-  return startBox(context, box, stopped.why, {
+  return startBox(context, box, {
     secretEnvironment: hasToken ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
     ...(isRetained && { lifetimeSeconds: holdBackstopSeconds(providerOf(context, lease.provider)) }),
   })
@@ -107,13 +113,13 @@ export const accessIfStopped = async (
   actor: Actor,
   key: string,
   ifStopped: 'start' | 'read',
-  restart = (box: LeasedBox): Promise<Stopped | null> => restartAtCoordinator(context, box),
+  restart = (box: LeasedBox): Promise<Wake> => restartAtCoordinator(context, box),
 ): Promise<AccessAnswer> => {
   const now = await context.store.now()
   const { lease, instance, attempt, config } = await boxOfHolder(context, actor, key, now)
   if (!instance || !attempt) return accessTo(context, actor, lease.id)
   const box = { lease, instance, attempt, config }
   if (ifStopped === 'read') return (await filesOf(context, box, now)) ?? accessTo(context, actor, lease.id)
-  const stopped = await restart(box)
+  const stopped = stoppedOf(await restart(box))
   return { ...(await accessTo(context, actor, lease.id)), ...(stopped && { stopped }) }
 }

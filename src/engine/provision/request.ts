@@ -11,8 +11,10 @@ import { hostKeyOf, isRemote } from '../backends/remote-access.ts'
 import { requestedCountLabel } from '../keeping/requested.ts'
 import { lifetimeMs, type ProvisionWork } from './load.ts'
 
+type Requester = Pick<ProvisionWork, 'instance' | 'lease' | 'fleet' | 'config'>
+
 /** A fleet's box has one holder after another, so its labels name none of them. */
-const labelsOf = ({ instance, lease, fleet }: ProvisionWork): Record<string, string> => {
+const labelsOf = ({ instance, lease, fleet }: Requester): Record<string, string> => {
   const own = JSON.parse((fleet ?? lease)?.labels ?? '{}') as Record<string, string>
   if (fleet) return fleetLabels({ fleet: fleet.name, provider: instance.provider, createdAtMs: instance.created_at }, own)
   if (!lease) return { leasehold: 'true', created_by: 'leasehold' }
@@ -33,7 +35,7 @@ const labelsOf = ({ instance, lease, fleet }: ProvisionWork): Record<string, str
 /** @param calledAt the time of the attempt's first call, so that a repeated call has the same parameters */
 export const requestOf = (
   context: EngineContext,
-  work: ProvisionWork,
+  work: Requester,
   attempt: AttemptRow,
   mac: string | null,
   calledAt: number,

@@ -5,7 +5,7 @@ import type { DirectHeartbeat, RenewedLease } from '../../engine/direct/heartbea
 import type { NamedOptions } from '../../engine/direct/reuse.ts'
 import type { Wanted } from '../../engine/leases/named-boxes.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
-import type { Stopped } from '../../model/lease/stopped.ts'
+import type { Wake } from '../../model/lease/stopped.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
 import type { CleanupReport, CleanupRow } from '../../model/direct/cleanup.ts'
@@ -31,8 +31,8 @@ export interface Direct {
   cleanDue(leaseIDs: readonly string[], graceMs: number): Promise<CleanupRow[]>
   /** @param cleaned a backend that `cleanBeside` was called for */
   countExpired(graceMs: number | null, cleaned?: string): Promise<number>
-  /** Renews a work tree's expired box. Null unless it had stopped. */
-  wake(leaseID: string, wanted: Wanted, options: NamedOptions): Promise<Stopped | null>
+  /** Renews a work tree's expired box. */
+  wake(leaseID: string, wanted: Wanted, options: NamedOptions): Promise<Wake>
   explain(key: string, graceMs: number | null): Promise<ExplanationView>
   doctor(provider: string | undefined): Promise<DoctorCheck[]>
   evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>

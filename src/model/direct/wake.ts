@@ -16,15 +16,15 @@ export const isWakeable = ({ provider, reuse }: Reusable): boolean => provider =
 interface WakeFacts {
   /** False once a newer box has taken the work tree's name. */
   hasName: boolean
-  /** A hold or freeze preserves the box as it is. */
-  isBlocked: boolean
-  /** A read of the box found its container removed. */
+  /** A hold preserves the box as it is. */
+  isHeld: boolean
+  /** A read of the box found that it can be neither started nor repaired. */
   isLost?: boolean
 }
 
 /** Whether a run with unchanged options would start the expired box again. */
-export const canWake = (lease: Reusable, { hasName, isBlocked, isLost }: WakeFacts): boolean =>
-  isWakeable(lease) && hasName && !isBlocked && !isLost
+export const canWake = (lease: Reusable, { hasName, isHeld, isLost }: WakeFacts): boolean =>
+  isWakeable(lease) && hasName && !isHeld && !isLost
 
 export const wakeAdvice = 'To start it again, repeat your run in its work tree, or use "leasehold warmup --reuse ." with the same options'
 
@@ -36,4 +36,14 @@ export const wokenFacts = ({ createdAt, ttlSeconds }: Clocks, request: WakeReque
   createdAt,
   lastTouchedAt: nowMs,
   ttlSeconds: Math.max(ttlSeconds, Math.floor((nowMs - createdAt) / 1000) + request.ttlSeconds),
+})
+
+/** Longer than the deadline of a start. */
+const startSeconds = 60
+
+/** The labels for the start itself, which a short timeout must not end. The renewal after the start replaces them. */
+export const startingFacts = (facts: MovingFacts): MovingFacts => ({
+  ...facts,
+  idleSeconds: Math.max(facts.idleSeconds, startSeconds),
+  ttlSeconds: Math.max(facts.ttlSeconds, Math.floor((facts.lastTouchedAt - facts.createdAt) / 1000) + startSeconds),
 })

@@ -92,7 +92,9 @@ export const decideReuse = (lease: NamedLease, request: ReuseRequest, stage: 'be
   const isShort = wantedMs - leftMs > wantedMs / 100 + (stage === 'after' ? 30_000 : 0)
   const addedSeconds = stage === 'before' && isShort ? Math.ceil((wantedMs - leftMs) / 1000) : 0
   const ttlSeconds = Math.max(lease.ttlSeconds, Math.min(lease.ttlSeconds + addedSeconds, mostSeconds))
-  if (hardEnd({ ...lease, ttlSeconds }) - now < wantedMs / 2) return { kind: 'replace' }
+  // A slow wake can use up half of a short TTL.
+  const hasJustWoken = lease.wakes === true && stage === 'after'
+  if (!hasJustWoken && hardEnd({ ...lease, ttlSeconds }) - now < wantedMs / 2) return { kind: 'replace' }
   return { kind: 'reuse', renewal: { ttlSeconds, idleSeconds }, leftMs, isShort }
 }
 
@@ -114,11 +116,14 @@ export interface CreateOnly {
 export const unappliedOptions = (box: CreateOnly, asked: CreateOnly): string[] => {
   const names = (['slug', 'fleet'] as const).filter((name) => asked[name] !== null && asked[name] !== box[name])
   const labels = Object.keys(asked.labels).filter((key) => box.labels[key] !== asked.labels[key])
-  const isLonger = (timer: 'idleSeconds' | 'ttlSeconds'): boolean => (box[timer] ?? 0) > (asked[timer] ?? Infinity) + 1
   return [
     ...names.map((name) => `its ${name} is ${box[name] ?? 'unset'}, not ${asked[name]}`),
     ...labels.map((key) => `it lacks the label ${key}=${asked.labels[key]}`),
-    ...(isLonger('idleSeconds') ? ['it keeps its longer idle timeout'] : []),
-    ...(isLonger('ttlSeconds') ? ['it keeps its longer TTL'] : []),
   ]
+}
+
+/** The timers that are longer than the request's, because a reuse shortens none. */
+export const longerTimers = (box: CreateOnly, asked: CreateOnly): string[] => {
+  const isLonger = (timer: 'idleSeconds' | 'ttlSeconds'): boolean => (box[timer] ?? 0) > (asked[timer] ?? Infinity) + 1
+  return [...(isLonger('idleSeconds') ? ['idle timeout'] : []), ...(isLonger('ttlSeconds') ? ['TTL'] : [])]
 }

@@ -1,10 +1,34 @@
 /** What happens when a command asks for a box that has stopped. */
 
+/** `resumed`: the box was paused. `repaired`: it got new containers on its volumes. */
+export type Started = 'restarted' | 'resumed' | 'repaired'
+
+/** The answer of the API. */
 export type Stopped =
-  | { outcome: 'restarted' | 'resumed' }
+  | { outcome: Started }
   /** Its files can be read through the access that comes with this. */
   | { outcome: 'readable' }
   | { outcome: 'dead'; why: string }
+
+/** The result of renewing, restarting or waking a box. */
+export type Wake =
+  /** The box needed no start, or the caller's next request will report why it gets none. */
+  | { outcome: 'not-started' }
+  | { outcome: Started }
+  /** A retry may succeed, so the box keeps its reuse name. */
+  | { outcome: 'failed'; why: string }
+  /** The reason is lasting, so a reuse takes a new box. */
+  | { outcome: 'dead'; why: string }
+
+export const notStarted = { outcome: 'not-started' } as const
+
+export const hasStarted = (wake: Wake): wake is { outcome: Started } => wake.outcome !== 'not-started' && !('why' in wake)
+
+/** A caller that names its box cannot take another, so any failure ends its command. Null if the box needed no start. */
+export const stoppedOf = (wake: Wake): Stopped | null => {
+  if ('why' in wake) return { outcome: 'dead', why: wake.why }
+  return hasStarted(wake) ? wake : null
+}
 
 /** Whether the box's files can be read after it has stopped. This goes by name, because a coordinator's client loads no provider. */
 export const keepsFiles = ({ provider }: { provider: string }): boolean => provider === 'docker' || provider === 'process'
@@ -12,19 +36,27 @@ export const keepsFiles = ({ provider }: { provider: string }): boolean => provi
 export interface RestartFacts {
   /** `lost`: it cannot be started again. */
   state: 'stopped' | 'lost'
-  /** Under a hold or a freeze, which preserves the box as it is. */
-  isOnHold: boolean
+  /** A hold preserves the box as it is. A freeze only blocks deletions. */
+  holdId: string | null
 }
 
 /** For a box that is kept or has not expired. Null if it is started again. */
-export const whyNotRestarted = ({ state, isOnHold }: RestartFacts): string | null => {
+export const whyNotRestarted = ({ state, holdId }: RestartFacts): string | null => {
   if (state === 'lost') return 'it is no longer running, and its container was removed'
-  return isOnHold ? 'it is no longer running, and a hold or freeze prevents its restart until you lift that' : null
+  return holdId === null ? null : `it is no longer running, and hold ${holdId} prevents its restart until you lift that`
 }
 
-export const restartText = (leaseID: string, outcome: 'restarted' | 'resumed'): string =>
-  outcome === 'resumed'
-    ? `the box of ${leaseID} was paused, and was resumed`
-    : `the box of ${leaseID} had stopped, and was started again: it has its files, but its processes are gone`
+const startTexts: Record<Started, string> = {
+  resumed: 'was paused, and was resumed',
+  restarted: 'had stopped, and was started again: it has its files, but its processes are gone',
+  repaired:
+    "had lost containers, as after a prune, and got new ones: it has its working folder and its services' volumes, but no other file of those containers",
+}
+
+export const restartText = (leaseID: string, outcome: Started): string => `the box of ${leaseID} ${startTexts[outcome]}`
+
+/** Retaining comes first, because an expired box is not started again, and only the hold protects it from cleanup. */
+export const heldAdvice = (leaseID: string, holdId: string): string =>
+  `To enter it and reach its services' data, run "leasehold stop ${leaseID} --retain", "leasehold hold remove ${holdId}" and "leasehold ssh ${leaseID}"`
 
 export const copyAdvice = (leaseID: string): string => `Copy its files with "leasehold cp ${leaseID}:PATH ."`

@@ -1,5 +1,6 @@
 /** The reuse name of a work tree's box: `tree:PLACE:VARIANT`. The variant has a hash for each aspect, so two names show what differs. */
 import { sha256 } from '../../lib/sha256.ts'
+import type { MachineSpec } from '../provision/machine.ts'
 
 /** What a caller passes instead of a name. */
 export const thisTree = '.'
@@ -28,3 +29,23 @@ export const isSharedByBranches = (name: string): boolean => isTreeName(name) &&
 
 /** The aspects in which two names of one work tree differ. */
 export const differingAspects = (a: string, b: string): string[] => aspects.filter((_aspect, at) => a.split('.')[at] !== b.split('.')[at])
+
+interface Options {
+  labels: Readonly<Record<string, string>>
+  machine?: MachineSpec
+}
+
+const changedKeys = (a: object, b: object): string[] => {
+  const [before, after] = [new Map(Object.entries(a)), new Map(Object.entries(b))]
+  return Object.keys({ ...a, ...b }).filter((key) => before.get(key) !== after.get(key))
+}
+
+/** Names the options behind an aspect that covers several. A lease does not show whether its slug was chosen, so the slug is the remainder. */
+export const changedOptions = (aspect: 'options' | 'machine', before: Options, after: Options): string[] => {
+  if (aspect === 'machine') {
+    const keys = changedKeys(before.machine ?? {}, after.machine ?? {}).filter((key) => !aspects.some((own) => own === key))
+    return keys.length > 0 ? keys : [aspect]
+  }
+  const labels = changedKeys(before.labels, after.labels).map((key) => (key === 'lease_token' ? 'withholdToken option' : `label ${key}`))
+  return labels.length > 0 ? labels : ['slug']
+}

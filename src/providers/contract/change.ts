@@ -92,14 +92,34 @@ export interface StartRequest extends Pick<CreateRequest, 'secretEnvironment' | 
   lifetimeSeconds?: number
 }
 
+/** A `lost` box cannot be started again, even after a repair. */
+export type StoppedState = 'running' | 'stopped' | 'lost'
+
+/** `resumed`: the box was paused, and still has its processes. A `refusal` is final; a failure that may pass is thrown. */
+export type StartOutcome = 'restarted' | 'resumed' | { refusal: string }
+
+export interface RepairContext {
+  /** Commits new facts of the box's identity. */
+  record(resource: ResourceIdentity): Promise<void>
+}
+
+export type RepairOutcome =
+  /** The box has the containers that it had. Its network may be new. */
+  | { kind: 'intact' }
+  /** It has new containers. Record `resource` only after `start` has succeeded, so that an interrupted start is repeated. */
+  | { kind: 'repaired'; resource: ResourceIdentity }
+  /** No retry will succeed. */
+  | { kind: 'refused'; why: string }
+
 /** For boxes that keep their files when they stop. Each call throws if it fails. */
 export interface StoppedBoxes {
-  /** Called before each command, so it must be cheap. A `lost` box cannot be started again. */
-  state(resource: ResourceIdentity, config: Config, context: CallContext): Promise<'running' | 'stopped' | 'lost'>
+  /** Called before each command, so it must be cheap. */
+  state(resource: ResourceIdentity, config: Config, context: CallContext): Promise<StoppedState>
   /** Where the files can be read without starting the box. */
   files(resource: ResourceIdentity, config: Config, context: CallContext): Promise<Access>
-  /** `resumed`: the box was paused, and still has its processes. */
-  start?: (resource: ResourceIdentity, request: StartRequest, config: Config, context: CallContext) => Promise<'restarted' | 'resumed'>
+  start?: (resource: ResourceIdentity, request: StartRequest, config: Config, context: CallContext) => Promise<StartOutcome>
+  /** Recreates the removed parts of a direct box on its volumes. It may pull an image, so it limits each of its own requests. */
+  repair?: (resource: ResourceIdentity, request: CreateRequest, context: RepairContext) => Promise<RepairOutcome>
   /** Writes a direct box's labels without starting it. */
   relabel?(resource: ResourceIdentity, request: RelabelRequest, config: Config, context: CallContext): Promise<void>
 }

@@ -37,6 +37,7 @@ export interface Container {
     Memory?: number
     NanoCpus?: number
     ShmSize?: number
+    Dns?: string[] | null
   }
   NetworkSettings: NonNullable<ListedContainer['NetworkSettings']>
   Mounts: { Type: string; Name?: string; Destination: string }[] | null
@@ -66,7 +67,16 @@ export interface Image {
   Os: string
   Architecture: string
   Variant?: string
-  Config: { User?: string; WorkingDir?: string; Env?: string[] | null; Volumes?: Record<string, unknown> | null } | null
+  RootFS?: { Layers?: string[] | null }
+  Config: {
+    User?: string
+    WorkingDir?: string
+    Env?: string[] | null
+    Volumes?: Record<string, unknown> | null
+    Entrypoint?: string[] | null
+    Cmd?: string[] | null
+    StopSignal?: string
+  } | null
 }
 
 const saysNotFound = /no such (container|volume|image|network)|(network|volume|image) .*not (found|known)/i

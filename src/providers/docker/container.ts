@@ -8,8 +8,9 @@ import type { Image, Labels } from './api.ts'
 import type { DockerConfig } from './config.ts'
 import { guardedScript } from './direct-scripts.ts'
 import { guardVolumeOf, labelsOf, partName } from './identity.ts'
+import { originLabels } from './origin.ts'
 import type { ProxyVariables } from './proxies.ts'
-import { clockScript } from './scripts.ts'
+import { clockScript, forgetInstallScript } from './scripts.ts'
 import { imageVolumeName, type PlannedService } from './services/plan.ts'
 import { guardFolder, privateFolder } from './words.ts'
 
@@ -24,7 +25,9 @@ export interface ContainerPlan {
   /** The id of the box's network. */
   network: string
   proxies: ProxyVariables
-  services?: readonly PlannedService[]
+  services?: readonly (PlannedService & { image: Image })[]
+  /** For a container that replaces a removed one: the labels of the box's first volume, and the name of its current network. */
+  replacement?: { labels: Labels; network: string }
 }
 
 /** A sync reads these. An image that was committed from a box has that box's values, which must not apply. */
@@ -69,12 +72,23 @@ export const imageVolumes = ({
   return [...folders].toSorted().map((Target, at) => ({ Source: imageVolumeName(partName(request), at), Target }))
 }
 
-/** What the Engine is asked for. */
-export const containerBody = ({ request, config, user, image, network, proxies, services = [] }: ContainerPlan): unknown => {
+/** The labels of every part of a new box. @param network null for the network itself */
+export const partLabels = (plan: Omit<ContainerPlan, 'network'>, network: string | null): Labels => {
+  const { request, config, user, services = [] } = plan
+  return {
+    ...labelsOf(request, { network, folder: config.folder, user, services, volumes: imageVolumes(plan).length }),
+    ...originLabels(plan, request.direct ? 'direct' : 'brokered'),
+  }
+}
+
+/** The body of the Engine's create call. */
+export const containerBody = (plan: ContainerPlan): unknown => {
+  const { request, config, image, network, proxies, services = [], replacement } = plan
   const lifetime = Math.max(1, Math.ceil(request.maximumLifetimeSeconds))
   const grace = String(Math.ceil(config.graceSeconds))
   const volumes = imageVolumes({ request, config, image })
-  const labels = labelsOf(request, { network, folder: config.folder, user, services, volumes: volumes.length })
+  const labels = replacement?.labels ?? partLabels(plan, network)
+  const prelude = replacement || config.root === 'readonly' ? forgetInstallScript : ''
   const { direct } = request
   const firstLabels = { ...request.labels, ...readyLabelsOf({ request, services }) }
   return {
@@ -83,8 +97,8 @@ export const containerBody = ({ request, config, user, image, network, proxies, 
     // The backstop runs as root, whichever user commands run as.
     User: '0:0',
     Entrypoint: direct
-      ? ['/bin/sh', '-c', guardedScript(direct.guard), 'leasehold', labelTime(direct.nowMs), grace, labelLines(firstLabels)]
-      : ['/bin/sh', '-c', clockScript, 'leasehold', String(lifetime), grace],
+      ? ['/bin/sh', '-c', prelude + guardedScript(direct.guard), 'leasehold', labelTime(direct.nowMs), grace, labelLines(firstLabels)]
+      : ['/bin/sh', '-c', prelude + clockScript, 'leasehold', String(lifetime), grace],
     ...(direct ? { OpenStdin: true } : {}),
     Cmd: [],
     WorkingDir: config.folder,
@@ -102,7 +116,7 @@ export const containerBody = ({ request, config, user, image, network, proxies, 
     ],
     Labels: labels,
     HostConfig: {
-      NetworkMode: network,
+      NetworkMode: replacement?.network ?? network,
       Mounts: [
         {
           Type: 'volume',

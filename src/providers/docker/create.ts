@@ -15,12 +15,12 @@ import { setupVariable, startSetup } from '../../model/provision/setup.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Api, Container, Image, Labels } from './api.ts'
 import type { DockerConfig } from './config.ts'
-import { containerBody, imageVolumes, readyLabelsOf } from './container.ts'
+import { containerBody, imageVolumes, partLabels, readyLabelsOf } from './container.ts'
 import { furnish, startUntilReport } from './furnish.ts'
-import { guardVolumeOf, isEngineId, labelsOf, nativeIdOf, partName } from './identity.ts'
+import { guardVolumeOf, isEngineId, nativeIdOf, partName } from './identity.ts'
 import { findImage } from './image.ts'
 import { type Box, lookAt, madeWith, resourceOf } from './look.ts'
-import { createNetwork, lacksAddresses } from './network.ts'
+import { addressAdvice, createNetwork, lacksAddresses } from './network.ts'
 import type { ProxyVariables } from './proxies.ts'
 import { removeBox } from './remove.ts'
 import { createService, type WantedService, wantedService } from './services/create.ts'
@@ -28,7 +28,7 @@ import { awaitServices } from './services/state.ts'
 import { note, tag } from './words.ts'
 
 const stepMs = 25_000
-const step = (): AbortSignal => AbortSignal.timeout(stepMs)
+export const step = (): AbortSignal => AbortSignal.timeout(stepMs)
 
 /** A final failure. Everything that this call created is rolled back. */
 class Refusal extends Error {
@@ -64,21 +64,14 @@ const goOn = ({ signal }: Making): void => {
   if (signal.aborted) throw new Refusal('aborted', 'the call was aborted before the box was created')
 }
 
-const labels = ({ request, config, image, user, services }: Making, network: string | null): Record<string, string> =>
-  labelsOf(request, { network, folder: config.folder, user, services, volumes: imageVolumes({ request, config, image }).length })
-
 const makeNetwork = async (making: Making): Promise<string> => {
   const { api, request, config, made } = making
   try {
-    const spec = { Name: partName(request), Internal: config.network === 'internal', Labels: labels(making, null) }
+    const spec = { Name: partName(request), Internal: config.network === 'internal', Labels: partLabels(making, null) }
     return await createNetwork(api, spec, step, (id) => made.networks.push(id))
   } catch (error) {
     if (isStatus(error, 409)) return (await ownBox(making))?.networks[0]?.Id ?? nameTaken(`network ${partName(request)}`)
-    if (lacksAddresses(error))
-      throw new Refusal(
-        'no_address_pool',
-        `${errorText(error)}; the Docker Engine has run out of network addresses: remove unused networks ("docker network prune"), or configure smaller subnets with "default-address-pools" in its daemon.json`,
-      )
+    if (lacksAddresses(error)) throw new Refusal('no_address_pool', `${errorText(error)}; ${addressAdvice}`)
     throw error
   }
 }
@@ -97,7 +90,11 @@ const makeVolume = async (making: Making, network: string): Promise<string> => {
   const before = await api.volume(name, step())
   const volume =
     before ??
-    (await api.post<{ Labels: Record<string, string> | null }>('/volumes/create', { Name: name, Labels: labels(making, network) }, step()))
+    (await api.post<{ Labels: Record<string, string> | null }>(
+      '/volumes/create',
+      { Name: name, Labels: partLabels(making, network) },
+      step(),
+    ))
   const said = volume.Labels?.[note.network]
   if (said === undefined || !isEngineId(said) || volume.Labels?.[tag.attempt] !== request.attemptToken) return nameTaken(`volume ${name}`)
   if (said === network) {
@@ -120,9 +117,9 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
   const name = nativeIdOf(request.ref, request.attemptNumber)
   // Podman would create this volume with the container too, but without its labels.
   if (await api.client.isPodman(step()))
-    await api.post('/volumes/create', { Name: guardVolumeOf(partName(request)), Labels: labels(making, network) }, step())
+    await api.post('/volumes/create', { Name: guardVolumeOf(partName(request)), Labels: partLabels(making, network) }, step())
   for (const { Source } of imageVolumes(making))
-    await api.post('/volumes/create', { Name: Source, Labels: labels(making, network) }, step())
+    await api.post('/volumes/create', { Name: Source, Labels: partLabels(making, network) }, step())
   const { platform } = making.config
   const query = platform === undefined ? { name } : { name, platform }
   try {
@@ -179,7 +176,7 @@ const serviceWaitMs = 15_000
 /** @returns whether they are ready */
 const startServices = async (making: Making, container: string, network: string, before: Box | undefined): Promise<boolean> => {
   const { api, request, config, signal } = making
-  const box = { container, config, part: partName(request), labels: labels(making, network) }
+  const box = { container, config, part: partName(request), labels: partLabels(making, network) }
   const services: Record<string, string> = {}
   const next = (): AbortSignal => {
     goOn(making)
@@ -233,7 +230,8 @@ const requireUserAllowed = ({ machine: { user }, direct }: CreateRequest, { Conf
   )
 }
 
-const imageFor = async (api: Api, { image: name, host, platform }: DockerConfig, signal: AbortSignal): Promise<Image> => {
+/** @throws if the Engine lacks the image, or cannot run it as a box */
+export const imageFor = async (api: Api, { image: name, host, platform }: DockerConfig, signal: AbortSignal): Promise<Image> => {
   const image = await findImage(api, name, platform, signal)
   const [wanted, pull] = platform === undefined ? [name, name] : [`${name} for ${platform}`, `--platform ${platform} ${name}`]
   if (image === null)

@@ -10,7 +10,7 @@ import { clientOf, type ContainerAccess, openChannel } from './channel.ts'
 import { privateFolder } from './words.ts'
 
 export type { ServicesState } from './services/state.ts'
-export { readServiceLog, readServices, startServices, stoppedServices } from './services/enter.ts'
+export { readServiceLog, readServices, startServices, startTimeOf, stoppedServices } from './services/enter.ts'
 
 const containerOf = (access: Access): ContainerAccess => {
   if (access.kind !== 'docker') throw new TypeError('the box is not a container')

@@ -2,7 +2,7 @@
  * The identity of a box. Its **network** is created first, and the Engine never reuses a network id, so that is the box's immutable id. The
  * volume and the container carry it from creation, so any remaining part identifies its box. The network and the volume have the attempt's
  * token in their immutable names, and the container is created with both. These attributes are the second proof of ownership, beside the
- * labels.
+ * labels. A network that replaces a pruned one carries the first one's id too, so a repair keeps the identity.
  *
  * A volume has no id, and its creation time changes when it is written to (seen on 20.10). It is identified by its labels and its name,
  * which contains the token.
@@ -46,6 +46,9 @@ export const refOfNativeId = (nativeId: string): string | null => /^leasehold-([
 
 /** Whether this is an Engine id of a network or container. */
 export const isEngineId = (text: string): boolean => /^[0-9a-f]{64}$/.test(text)
+
+/** The id of the network that the box was last recorded with. */
+export const currentNetworkOf = ({ immutableId, facts }: ResourceIdentity): string => facts['network'] ?? immutableId
 
 export interface BoxFacts {
   token: string

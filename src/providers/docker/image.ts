@@ -1,6 +1,7 @@
 /** Finds an image on an Engine. In containerd's image store one name has several platforms, and a plain inspect shows only one. */
 import { segment } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
+import { fullImageName } from '../../lib/docker/registry.ts'
 import type { Api, Image } from './api.ts'
 
 const architectureAliases: Record<string, string> = { x86_64: 'amd64', 'x86-64': 'amd64', aarch64: 'arm64', i386: '386' }
@@ -23,8 +24,7 @@ const hasPlatform = async (api: Api, image: Image, platform: string, signal: Abo
   return true
 }
 
-/** Null if the Engine lacks the image, or has it only for other platforms. */
-export const findImage = async (api: Api, name: string, platform: string | undefined, signal: AbortSignal): Promise<Image | null> => {
+const findByName = async (api: Api, name: string, platform: string | undefined, signal: AbortSignal): Promise<Image | null> => {
   const image = await api.image(name, signal)
   if (image === null || platform === undefined) return image
   const wanted = parsePlatform(platform)
@@ -41,4 +41,12 @@ export const findImage = async (api: Api, name: string, platform: string | undef
     if (!isStatus(error, 400)) throw error
     return (await hasPlatform(api, image, platform, signal)) ? image : null
   }
+}
+
+/** Null if the Engine lacks the image, or has it only for other platforms. */
+export const findImage = async (api: Api, name: string, platform: string | undefined, signal: AbortSignal): Promise<Image | null> => {
+  const image = await findByName(api, name, platform, signal)
+  const fullName = fullImageName(name)
+  // After Resource Saver has paused it, Docker Desktop can deny an image under its short name.
+  return image === null && fullName !== name ? findByName(api, fullName, platform, signal) : image
 }

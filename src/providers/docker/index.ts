@@ -17,7 +17,7 @@ import { labelLines } from '../../model/direct/guard-files.ts'
 import type { InstallationId } from '../../model/ids.ts'
 import { oneMember } from '../../model/removal/topology.ts'
 import type { Access } from '../../model/wire/index.ts'
-import type { Provider, ResourceIdentity } from '../contract.ts'
+import type { CreateRequest, Provider, ResourceIdentity } from '../contract.ts'
 import { type Api, type Container, createApis, deleteLimitMs, type Labels } from './api.ts'
 import { moveClock } from './clock.ts'
 import { type DockerConfig, addressOf, parseDockerConfig } from './config.ts'
@@ -28,16 +28,18 @@ import { checkEngine, remedyFor } from './doctor.ts'
 import { driftOf } from './drift.ts'
 import { withFoundEngine } from './find-engine.ts'
 import { findBoxes, listBoxes } from './list.ts'
-import { type Located, locate, locateForUse } from './locate.ts'
+import { currentNetworkOf } from './identity.ts'
+import { locate, locateForUse, notThere } from './locate.ts'
 import { foundOf, type Box, stateProblem } from './look.ts'
 import { proxyVariables } from './proxies.ts'
 import { pullIfMissing } from './pull.ts'
 import { createReader } from './reader.ts'
 import { removeBox } from './remove.ts'
+import { repairBox } from './repair.ts'
 import { scopeNow } from './scope.ts'
 import { recordedDataVolumes, recordedServices } from './services/plan.ts'
 import { readinessOf } from './services/readiness.ts'
-import { relabelStopped, startBox } from './start.ts'
+import { relabelStopped, startBox, stoppedState } from './start.ts'
 import { readUnlisted } from './unlisted.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
 import { engineLocation, ownerKind, providerName } from './words.ts'
@@ -51,7 +53,7 @@ export interface DockerProviderOptions {
 
 const access = ({ nativeId, facts }: ResourceIdentity, config: DockerConfig): Access => {
   const { container, folder = '/', user = '' } = facts
-  if (container === undefined) return { kind: 'none', why: `${nativeId} has no container: its creation never completed` }
+  if (container === undefined) return { kind: 'none', why: `${nativeId} has no container: its creation or repair never completed` }
   const { host, tlsCa: ca, tlsCert: cert, tlsKey: key } = config
   return {
     kind: 'docker',
@@ -64,21 +66,18 @@ const access = ({ nativeId, facts }: ResourceIdentity, config: DockerConfig): Ac
   }
 }
 
-const manualRemoval = ({ immutableId, facts }: ResourceIdentity, config: DockerConfig): string => {
+const manualRemoval = (resource: ResourceIdentity, config: DockerConfig): string => {
+  const { facts } = resource
   const docker = `docker --host ${addressText(addressOf(config))}`
   return [
     ...Object.values(recordedServices(facts)).map((id) => `${docker} rm --force ${id}`),
     ...(facts['container'] === undefined ? [] : [`${docker} rm --force --volumes ${facts['container']}`]),
-    `${docker} network rm ${immutableId}`,
+    `${docker} network rm ${currentNetworkOf(resource)}`,
     ...[...recordedDataVolumes(facts), facts['guardVolume'], facts['volume']].flatMap((volume) =>
       volume === undefined ? [] : [`${docker} volume rm ${volume}`],
     ),
   ].join('; ')
 }
-
-/** Why the box cannot be acted on. */
-const notThere = (located: Exclude<Located, { kind: 'box' }>): string =>
-  located.kind === 'unknown' ? located.error : located.kind === 'absent' ? located.proof : located.why
 
 const requireBox = async (api: Api, resource: ResourceIdentity, signal: AbortSignal): Promise<Box> => {
   const located = await locate(api, resource, signal)
@@ -104,6 +103,23 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
     return { api: apiAt(addressOf(config)), config }
   }
   const platformOf = (config: DockerConfig): string | undefined => config.platform ?? (variables()['DOCKER_DEFAULT_PLATFORM'] || undefined)
+  const configFor = ({ machine }: CreateRequest, config: DockerConfig): DockerConfig => ({
+    ...config,
+    image: machine.image ?? config.image,
+    folder: machine.workdir ?? config.folder,
+    platform: platformOf(config),
+  })
+  const prepare: NonNullable<Provider['prepare']> = async (machine, given, context) => {
+    const { api, config } = open(given)
+    if (config.pull === 'never') return { kind: 'ready' }
+    const listed = [config.image, ...(config.allowedImages ?? []), ...(config.serviceImages ?? []), ...(usersImages ?? [])]
+    for (const image of [machine.image ?? config.image, ...Object.values(context.services ?? {}).map((service) => service.image)]) {
+      const logins = loginsFrom(variables(), undefined, listed.includes(image) ? 'any' : 'listed')
+      const outcome = await pullIfMissing(api, { image, platform: platformOf(config), logins }, context)
+      if (outcome.kind === 'failed') return outcome
+    }
+    return { kind: 'ready' }
+  }
   return {
     name: providerName,
     ownerKind,
@@ -142,17 +158,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       return { images: [image, ...allowedImages], workdir: true, user: true, ...(runtime === undefined && { serviceImages }) }
     },
 
-    async prepare(machine, given, context) {
-      const { api, config } = open(given)
-      if (config.pull === 'never') return { kind: 'ready' }
-      const listed = [config.image, ...(config.allowedImages ?? []), ...(config.serviceImages ?? []), ...(usersImages ?? [])]
-      for (const image of [machine.image ?? config.image, ...Object.values(context.services ?? {}).map((service) => service.image)]) {
-        const logins = loginsFrom(variables(), undefined, listed.includes(image) ? 'any' : 'listed')
-        const outcome = await pullIfMissing(api, { image, platform: platformOf(config), logins }, context)
-        if (outcome.kind === 'failed') return outcome
-      }
-      return { kind: 'ready' }
-    },
+    prepare,
     async create(request, context) {
       if (context.signal.aborted) return { kind: 'rejected', code: 'aborted', message: 'the call was aborted before anything was created' }
       if (installation !== undefined && request.installation !== installation)
@@ -169,12 +175,8 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       // The first query failed, so nothing was created.
       if (typeof asked === 'string') return { kind: 'rejected', code: 'engine_unavailable', message: asked }
       const proxies = proxyVariables(config, request.direct ? 'direct' : 'brokered', variables())
-      const { image = config.image, workdir: folder = config.folder } = request.machine
       const onArmed = (id: string, labels: Labels): void => void firstLabels.set(id, labelLines(labels))
-      return createBox(api, asked.scope, request, { ...config, image, folder, platform: platformOf(config) }, proxies, {
-        ...context,
-        onArmed,
-      })
+      return createBox(api, asked.scope, request, configFor(request, config), proxies, { ...context, onArmed })
     },
     async find(ref, given, { signal }) {
       try {
@@ -263,11 +265,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       },
     },
     stopped: {
-      async state({ facts: { container } }, given, { signal }) {
-        const found = container === undefined ? null : await open(given).api.container(container, signal)
-        if (found === null) return 'lost'
-        return found.State.Status === 'running' ? 'running' : 'stopped'
-      },
+      state: (resource, given, { signal }) => stoppedState(open(given).api, resource, signal),
       async files(resource, given, { signal }) {
         const { api, config } = open(given)
         const box = await requireBox(api, resource, signal)
@@ -283,7 +281,21 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
         const { api, config } = open(given)
         const { secret } = proxyVariables(config, request.direct ? 'direct' : 'brokered', variables())
         const secretEnvironment = { ...secret, ...request.secretEnvironment }
-        return startBox(api, await requireBox(api, resource, signal), { ...request, secretEnvironment }, signal)
+        const located = await locate(api, resource, signal)
+        if (located.kind === 'unknown') throw new Error(located.error)
+        if (located.kind !== 'box') return { refusal: notThere(located) }
+        const origin = resource.facts['container'] === undefined ? 'repair' : 'create'
+        return startBox(api, located.box, { ...request, secretEnvironment }, origin, signal)
+      },
+      repair(resource, request, context) {
+        const { api, config } = open(request.config)
+        const pull = async (): Promise<void> => {
+          const pulling = { signal: new AbortController().signal, progress() {}, ...(request.services && { services: request.services }) }
+          const outcome = await prepare(request.machine, request.config, pulling)
+          if (outcome.kind === 'failed') throw new Error(outcome.message)
+        }
+        const proxies = proxyVariables(config, 'direct', variables())
+        return repairBox({ ...context, api, request, config: configFor(request, config), proxies, pull }, resource)
       },
     },
     drift(resource, machine, given, { signal }) {

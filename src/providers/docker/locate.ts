@@ -2,7 +2,7 @@
 import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, ResourceIdentity } from '../contract.ts'
 import type { Api } from './api.ts'
-import { guardVolumeOf, isEngineId, parsePartName, refOfNativeId } from './identity.ts'
+import { currentNetworkOf, guardVolumeOf, isEngineId, parsePartName, refOfNativeId } from './identity.ts'
 import { assemble, type Box, contradictionOf, lookAt } from './look.ts'
 import { lastScopeOf, scopeNow } from './scope.ts'
 import { recordedDataVolumes, recordedServices } from './services/plan.ts'
@@ -15,9 +15,15 @@ export type Located =
   | { kind: 'replaced'; why: string }
   | { kind: 'unknown'; error: string }
 
+/** Why the box cannot be acted on. */
+export const notThere = (located: Exclude<Located, { kind: 'box' }>): string =>
+  located.kind === 'unknown' ? located.error : located.kind === 'absent' ? located.proof : located.why
+
 interface Named {
   ref: string
   network: string
+  /** Differs from `network` after a repair. */
+  currentNetwork: string
   volume: string | undefined
   container: string | undefined
   services: string[]
@@ -25,7 +31,8 @@ interface Named {
 }
 
 /** Null for an identity that this provider would not write. */
-const named = ({ location, kind, nativeId, immutableId, facts }: ResourceIdentity): Named | null => {
+const named = (resource: ResourceIdentity): Named | null => {
+  const { location, kind, nativeId, immutableId, facts } = resource
   const ref = refOfNativeId(nativeId)
   const { volume, container } = facts
   if (location !== engineLocation || kind !== ownerKind || ref === null || !isEngineId(immutableId)) return null
@@ -34,6 +41,7 @@ const named = ({ location, kind, nativeId, immutableId, facts }: ResourceIdentit
   return {
     ref,
     network: immutableId,
+    currentNetwork: currentNetworkOf(resource),
     volume,
     container,
     services: Object.values(recordedServices(facts)),
@@ -44,13 +52,13 @@ const named = ({ location, kind, nativeId, immutableId, facts }: ResourceIdentit
 /** Reads each recorded part by id, because a listing by label can miss one. */
 const leftOf = async (
   api: Api,
-  { network, volume, container, services, dataVolumes }: Named,
+  { currentNetwork, volume, container, services, dataVolumes }: Named,
   signal: AbortSignal,
 ): Promise<string | null> => {
   for (const id of services) if (await api.container(id, signal)) return `container ${id}`
   for (const name of dataVolumes) if (await api.volume(name, signal)) return `volume ${name}`
   const [net, vol, guard, con] = await Promise.all([
-    api.network(network, signal),
+    api.network(currentNetwork, signal),
     volume === undefined ? null : api.volume(volume, signal),
     volume === undefined ? null : api.volume(guardVolumeOf(volume), signal),
     container === undefined ? null : api.container(container, signal),

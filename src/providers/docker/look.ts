@@ -99,6 +99,15 @@ const serviceFacts = (box: Box): Record<string, string> => {
   return Object.fromEntries(Object.entries(facts).filter(([, value]) => value !== ''))
 }
 
+/** The network that a repair has made in place of the box's first. */
+export const laterNetworkOf = (box: Box): Network | undefined => box.networks.find((one) => one.Labels?.[note.network] === box.network)
+
+const originFacts = (box: Box): Record<string, string> => {
+  const { [note.images]: images, [note.isolation]: isolation } = labelsIn(box)
+  const network = laterNetworkOf(box)?.Id
+  return { ...(images && { images }), ...(isolation && { isolation }), ...(network && { network }) }
+}
+
 const idText = (id: string): string => id.slice(0, 12)
 export const nameOf = (container: ListedContainer): string => container.Names?.[0]?.replace(/^\//, '') ?? idText(container.Id)
 
@@ -115,12 +124,12 @@ interface Parts {
 }
 
 /**
- * The network that identifies the box: the one on its volume, which only one create can have made, else on its container, else the only
- * one.
+ * The id of the network that identifies the box. It is taken from a volume, which only one create can have made, else from the container,
+ * else from a network that a repair made. Without any of these, the network is the box's first.
  */
 const anchorOf = ({ volume, guardVolume, dataVolumes, containers, networks }: Parts): string | null => {
   const said = (volume ?? guardVolume ?? dataVolumes[0])?.Labels?.[note.network] ?? containers[0]?.Labels?.[note.network]
-  return said ?? networks.map((one) => one.Id).toSorted()[0] ?? null
+  return said ?? networks.map((one) => one.Labels?.[note.network] ?? one.Id).toSorted()[0] ?? null
 }
 
 const strayContainer = (one: ListedContainer): Stray => ({
@@ -238,7 +247,7 @@ export const resourceOf = (box: Box, scope: ScopeId) => {
     folder: labels[note.folder] ?? null,
     user: labels[note.user] ?? null,
   })
-  return { ...identity, facts: { ...identity.facts, ...serviceFacts(box) } }
+  return { ...identity, facts: { ...identity.facts, ...serviceFacts(box), ...originFacts(box) } }
 }
 
 export const foundOf = (box: Box, scope: ScopeId): FoundResource => {

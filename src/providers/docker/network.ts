@@ -23,6 +23,8 @@ const subnetOf = (network: Network | undefined): string => network?.IPAM?.Config
 export const lacksAddresses = (error: unknown): boolean =>
   isStatus(error, 400, 403, 404, 500, 503) && /address pool|overlap|already used on the host|free subnet/i.test(error.answer)
 
+export const addressAdvice = `the Docker Engine has run out of network addresses: remove unused networks ("docker network prune --filter 'label!=${tag.ref}'"), or configure smaller subnets with "default-address-pools" in its daemon.json`
+
 const create = async (api: Api, spec: NetworkSpec, step: () => AbortSignal, onCreated: (id: string) => void): Promise<string> => {
   const post = async (more: object): Promise<string> => {
     // Without the check, an Engine before API 1.44 accepts a duplicate name.

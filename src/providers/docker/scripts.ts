@@ -10,6 +10,16 @@ import { guardFolder, privateFolder } from './words.ts'
 export const clockScript = firstProcess(shellScript('./backstop.sh', import.meta.url))
 
 /**
+ * Begins the first process of a container that may lack what an earlier install wrote outside the box's volume, so that the install runs
+ * again. A read-only root cannot store the marker, and loses such files at every stop.
+ */
+export const forgetInstallScript = `
+if [ ! -e "/.leasehold-started-$LEASEHOLD_REF" ]; then
+  rm -f .leasehold-install/done .leasehold-install/pending && true > "/.leasehold-started-$LEASEHOLD_REF"
+fi 2> /dev/null
+`
+
+/**
  * Runs once as root after the start. Stores the commands' variables from `_lh_env`, and makes the volume writable for their user. `$1`: the
  * volume's folder. `$2`: the user.
  */

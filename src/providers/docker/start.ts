@@ -1,14 +1,18 @@
 /** Starts a stopped box again. Its deadline is written first, so that it ends on time even if the caller dies. */
 import { runExec } from '../../lib/docker/exec.ts'
+import { isStatus } from '../../lib/docker/errors.ts'
 import { exportLines } from '../../lib/shell-variables.ts'
 import { guardFiles, labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels/index.ts'
 import { setupVariable, startSetup } from '../../model/provision/setup.ts'
-import type { RelabelRequest, StartRequest } from '../contract.ts'
+import type { RelabelRequest, ResourceIdentity, StartOutcome, StartRequest, StoppedState } from '../contract.ts'
 import type { Api } from './api.ts'
+import { relabelBox } from './direct.ts'
 import { furnish } from './furnish.ts'
 import { type Box, labelsIn } from './look.ts'
+import { canGetContainers } from './origin.ts'
 import { createReader } from './reader.ts'
+import { recordedDataVolumes } from './services/plan.ts'
 import { tarOf } from './tar.ts'
 import { guardFolder, note } from './words.ts'
 
@@ -30,24 +34,54 @@ const writeGuardFiles = (api: Api, container: string, files: Record<string, stri
 
 export const relabelStopped = async (api: Api, box: Box, direct: RelabelRequest, signal: AbortSignal): Promise<void> => {
   if (box.guardVolume === null) return
+  // An interrupted repair can leave a running box that counts as stopped. Its guard reads only labels that were written from inside.
+  if (box.container?.State === 'running' && (await relabelBox(api, box, direct, signal)).kind === 'moved') return
   const container = (box.container ?? box.readers[0])?.Id ?? (await createReader(api, box, signal))
   await writeGuardFiles(api, container, deadlineFiles(box, { direct }) ?? {}, signal)
 }
 
-export const startBox = async (api: Api, box: Box, request: StartRequest, signal: AbortSignal): Promise<'restarted' | 'resumed'> => {
-  if (box.container === null) throw new Error('its container was removed')
+/** A box whose container is gone or not yet recorded counts as stopped while a repair can give it one. */
+export const stoppedState = async (api: Api, { facts }: ResourceIdentity, signal: AbortSignal): Promise<StoppedState> => {
+  const found = facts['container'] === undefined ? null : await api.container(facts['container'], signal)
+  if (found !== null) return found.State.Status === 'running' ? 'running' : 'stopped'
+  if (!canGetContainers(facts)) return 'lost'
+  const names = [facts['volume'], facts['guardVolume'], ...recordedDataVolumes(facts)].filter((name) => name !== undefined)
+  const volumes = await Promise.all(names.map((name) => api.volume(name, signal)))
+  return volumes.includes(null) ? 'lost' : 'stopped'
+}
+
+/**
+ * @param origin `repair`: an interrupted call may have started the container without preparing it
+ * @throws if a later try may succeed
+ */
+export const startBox = async (
+  api: Api,
+  box: Box,
+  request: StartRequest,
+  origin: 'create' | 'repair',
+  signal: AbortSignal,
+): Promise<StartOutcome> => {
+  if (box.container === null) return { refusal: 'its container was removed' }
   const id = box.container.Id
   // The Engine's list can lag behind a stop.
   const state = (await api.container(id, signal))?.State.Status
   // Another caller was faster.
-  if (state === 'running') return 'restarted'
+  if (state === 'running' && origin === 'create') return 'restarted'
   if (state === 'paused') {
     await api.post(`/containers/${id}/unpause`, undefined, signal)
     return 'resumed'
   }
-  const files = deadlineFiles(box, request)
-  if (files) await writeGuardFiles(api, id, files, signal)
-  await api.post(`/containers/${id}/start`, undefined, signal)
+  if (state !== 'running') {
+    const files = deadlineFiles(box, request)
+    if (files) await writeGuardFiles(api, id, files, signal)
+    try {
+      await api.post(`/containers/${id}/start`, undefined, signal)
+    } catch (error) {
+      // 400: the container cannot run, as without its shell. 404: it or its network is gone, which a direct box's next repair fixes.
+      if (isStatus(error, 400) || (isStatus(error, 404) && !request.direct)) return { refusal: error.message }
+      throw error
+    }
+  }
   const folder = labelsIn(box)[note.folder] ?? '/'
   await furnish(
     api,
@@ -55,7 +89,7 @@ export const startBox = async (api: Api, box: Box, request: StartRequest, signal
     { env: exportLines(request.secretEnvironment), folder, user: '', awaitsGuard: request.direct !== undefined },
     signal,
   )
-  // The script runs again only if its record was in memory, as with a read-only root.
+  // The script runs again only if its record is gone: in a new container, or with a read-only root.
   if (request.setup) {
     const env = { [setupVariable]: request.setup.program }
     await runExec(api.client, id, { command: ['/bin/sh', '-c', startSetup], env, user: '0:0', folder: '/' }, signal)

@@ -18,7 +18,7 @@ export const tag = {
 export const note = {
   /** The readable name. */
   name: 'leasehold.name',
-  /** The id of the box's network, on its volume and container. It identifies the box. */
+  /** The id of the box's first network, on every later part, including a network that replaces it. It identifies the box. */
   network: 'leasehold.network',
   /** Where the volume is mounted. */
   folder: 'leasehold.folder',
@@ -32,6 +32,10 @@ export const note = {
   services: 'leasehold.services',
   /** How many volumes the box has for the `VOLUME` folders of its own image, on every part of it. */
   volumes: 'leasehold.volumes',
+  /** The digests of the images of the box and its services, on every part of it. */
+  images: 'leasehold.images',
+  /** Of a direct box only: the backend settings that isolate it, which a repair must not change. */
+  isolation: 'leasehold.isolation',
   /** On a service: its name, and the id of the box's container. */
   service: 'leasehold.service',
   box: 'leasehold.box',

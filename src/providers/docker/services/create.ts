@@ -60,6 +60,13 @@ const bodyOf = (wanted: WantedService, { container, part, labels, config }: Besi
   }
 }
 
+/** Its volumes must exist. @returns the container's id */
+export const createServiceContainer = async (api: Api, wanted: WantedService, box: Beside, signal: AbortSignal): Promise<string> => {
+  const { platform } = box.config
+  const query = { name: serviceContainerName(box.part, wanted.name), ...(platform !== undefined && { platform }) }
+  return (await api.post<{ Id: string }>('/containers/create', bodyOf(wanted, box), signal, query)).Id
+}
+
 /**
  * The volumes are created first and by name: Podman drops a mount's labels, and an anonymous volume would outlive a pruned container.
  * @param step gives each call its deadline, and throws once the create is aborted
@@ -70,7 +77,5 @@ export const createService = async (api: Api, wanted: WantedService, box: Beside
     const volume = await api.post<{ Labels: Labels | null }>('/volumes/create', { Name, Labels: box.labels }, step())
     if (volume.Labels?.[note.network] !== box.labels[note.network]) throw new Error(`volume ${Name} already exists and has another owner`)
   }
-  const { platform } = box.config
-  const query = { name: serviceContainerName(box.part, wanted.name), ...(platform !== undefined && { platform }) }
-  return (await api.post<{ Id: string }>('/containers/create', bodyOf(wanted, box), step(), query)).Id
+  return createServiceContainer(api, wanted, box, step())
 }

@@ -21,6 +21,10 @@ const startTimesOf = (api: Api, ids: readonly string[], signal: AbortSignal): Pr
     }),
   )
 
+/** When the box's container last started. Null if it does not run. */
+export const startTimeOf = (access: ContainerAccess, signal: AbortSignal): Promise<string | null> =>
+  withApi(access, async (api) => (await startTimesOf(api, [access.container], signal))[0] ?? null)
+
 interface StartOptions {
   /** The result of an earlier call. Services that have run since then are not checked again, which saves a command. */
   checked: string
@@ -77,13 +81,15 @@ export const stoppedServices = (access: ContainerAccess, signal: AbortSignal): P
     return reasons.filter((why) => why !== null)
   })
 
+/** @returns `removed` if the service's container no longer exists */
 export const readServiceLog = (
   access: ContainerAccess,
   id: string,
   { onLine, signal, ...options }: Parameters<typeof readLog>[2] & { onLine: (line: string) => void; signal: AbortSignal },
-): Promise<void> =>
+): Promise<'read' | 'removed'> =>
   withApi(access, async (api) => {
     const service = await api.container(id, signal)
-    if (service === null) throw new Error("the service's container was removed, and its log with it")
+    if (service === null) return 'removed'
     for await (const line of readLog(api, service, options, signal)) onLine(line)
+    return 'read'
   })

@@ -1,0 +1,61 @@
+/** Starts a stopped direct box, after replacing what a prune has removed. The claim's lock excludes every local deleter meanwhile. */
+import { errorText } from '../../lib/redact.ts'
+import { type MovingFacts, movingLabels } from '../../model/direct/labels.ts'
+import { startingFacts } from '../../model/direct/wake.ts'
+import { hasStarted, notStarted, type Wake } from '../../model/lease/stopped.ts'
+import type { RepairOutcome, ResourceIdentity } from '../../providers/contract.ts'
+import { adoptedFrom, identityColumns, identityOf, updateAttempt } from '../../store/attempts.ts'
+import { providerOf } from '../context.ts'
+import { holdOn, readStopped, startBox } from '../leases/stopped.ts'
+import { requestOf } from '../provision/request.ts'
+import { type LeaseRecord, loadRecord } from './record.ts'
+import type { DirectRuntime } from './runtime.ts'
+
+const recordIdentity = ({ context }: DirectRuntime, { attempt }: LeaseRecord, resource: ResourceIdentity): Promise<void> =>
+  context.store.write((tx) => updateAttempt(tx, attempt.id, identityColumns(resource)))
+
+/** Null if no repair may be tried. A hold preserves the box as it is, and an adopted box's request is unknown. */
+const repairBox = async (runtime: DirectRuntime, record: LeaseRecord): Promise<RepairOutcome | null> => {
+  const { context, guard } = runtime
+  const { lease, attempt } = record
+  const repair = providerOf(context, lease.provider).stopped?.repair
+  const identity = identityOf(attempt)
+  if (!repair || identity === null || adoptedFrom(attempt) !== null || (await holdOn(context, record)) !== null) return null
+  const nowMs = await context.store.now()
+  const request = {
+    ...requestOf(context, { ...record, fleet: null }, attempt, null, nowMs),
+    secretEnvironment: {},
+    direct: { guard, nowMs },
+  }
+  return repair(identity, request, { record: (resource) => recordIdentity(runtime, record, resource) })
+}
+
+/** A running box can have lost the container of a service that had exited. */
+export const mayLackService = ({ instance }: Pick<LeaseRecord, 'instance'>): boolean => instance.services !== null
+
+/**
+ * The caller has checked that the box may run. Afterwards it must load the record again, and update the labels.
+ * @param factsAt the box's labels, if it starts at this time
+ */
+export const startDirect = async (runtime: DirectRuntime, record: LeaseRecord, factsAt: (nowMs: number) => MovingFacts): Promise<Wake> => {
+  const { context } = runtime
+  const stopped = await readStopped(context, record)
+  if (stopped === null && !mayLackService(record)) return notStarted
+  let repair: RepairOutcome | null
+  try {
+    repair = await repairBox(runtime, record)
+  } catch (error) {
+    return { outcome: 'failed', why: `it could not be checked or repaired: ${errorText(error)}` }
+  }
+  if (repair?.kind === 'refused') return { outcome: 'dead', why: repair.why }
+  if (repair?.kind !== 'repaired') {
+    if (stopped === null) return notStarted
+    if (stopped.why !== null) return { outcome: 'dead', why: stopped.why }
+  }
+  const facts = startingFacts(factsAt(await context.store.now()))
+  const direct = { labels: movingLabels(facts), nowMs: facts.lastTouchedAt }
+  const started = await startBox(context, await loadRecord(runtime, record.lease.id), { direct, secretEnvironment: {} })
+  if (repair?.kind !== 'repaired' || !hasStarted(started)) return started
+  await recordIdentity(runtime, record, repair.resource)
+  return { outcome: 'repaired' }
+}

@@ -1,0 +1,171 @@
+/**
+ * Gives a direct box a new network and new containers on its volumes, after a prune. It deletes no part of the box, and starts nothing.
+ *
+ * Each new object has the name and the labels of the one that it replaces. The ids of the old containers are dropped from the record
+ * first, so that the new ones are recognized as those of an unfinished create are: by their names, labels and volumes. After a crash at
+ * any step, the box can therefore be deleted, or repaired again.
+ */
+import { errorText } from '../../lib/redact.ts'
+import type { CreateRequest, RepairContext, RepairOutcome, ResourceIdentity } from '../contract.ts'
+import type { Api, Container, Image } from './api.ts'
+import type { DockerConfig } from './config.ts'
+import { containerBody } from './container.ts'
+import { imageFor, step } from './create.ts'
+import { guardVolumeOf, isEngineId } from './identity.ts'
+import { locate, notThere } from './locate.ts'
+import { type Box, labelsIn, laterNetworkOf, resourceOf } from './look.ts'
+import { addressAdvice, createNetwork, lacksAddresses } from './network.ts'
+import { digestsIn, imageDigest, isolationOf, ownImage } from './origin.ts'
+import type { ProxyVariables } from './proxies.ts'
+import { createServiceContainer, type WantedService, wantedService } from './services/create.ts'
+import { dataVolumesIn, planIn, recordedServices } from './services/plan.ts'
+import { note } from './words.ts'
+
+export interface Repair extends RepairContext {
+  api: Api
+  request: CreateRequest
+  config: DockerConfig
+  proxies: ProxyVariables
+  /** Pulls those of the request's images that the Engine lacks. @throws if that fails */
+  pull(): Promise<void>
+}
+
+/** A reason that no retry will change. */
+class Irreparable extends Error {}
+
+const refuse = (why: string): never => {
+  throw new Irreparable(why)
+}
+
+/** The Engine would silently create a missing volume for a new container, and a database would then start empty. */
+const locateWithVolumes = async (api: Api, resource: ResourceIdentity): Promise<Box> => {
+  const located = await locate(api, resource, step())
+  if (located.kind === 'unknown') throw new Error(located.error)
+  if (located.kind !== 'box') return refuse(notThere(located))
+  const { box } = located
+  const present = new Set([box.volume, box.guardVolume, ...box.dataVolumes].map((volume) => volume?.Name))
+  const needed = [box.volumeName, guardVolumeOf(box.volumeName), ...dataVolumesIn(box.volumeName, labelsIn(box))]
+  const missing = needed.find((name) => !present.has(name))
+  return missing === undefined ? box : refuse(`its volume ${missing} was removed`)
+}
+
+const missingServices = (box: Box): string[] => {
+  const present = new Set(box.services.map(({ Labels }) => Labels?.[note.service]))
+  return planIn(labelsIn(box))
+    .map(({ name }) => name)
+    .filter((name) => !present.has(name))
+}
+
+const containerIds = ({ container, services }: Box): string => [container, ...services].map((one) => one?.Id).join()
+
+interface Images {
+  /** Null if the box still has its container. */
+  own: Image | null
+  services: WantedService[]
+}
+
+/** The images of the missing containers. They must be those that wrote the volumes. */
+const unchangedImages = async (repair: Repair, box: Box): Promise<Images> => {
+  const { api, request, config } = repair
+  const { [note.images]: digests, [note.isolation]: isolation } = labelsIn(box)
+  if (isolation === undefined) refuse('its container was removed, and the version that created it did not record its image')
+  if (isolation !== isolationOf(config)) refuse(`its container was removed, and its backend no longer has the settings ${isolation}`)
+  // A service stays tied to the namespaces of the container that it was created beside.
+  if (box.container === null && box.services.length > 0) refuse('its container was removed, but not those of its services')
+  await repair.pull()
+  const unchanged = async (key: string, name: string): Promise<Image> => {
+    const image = await imageFor(api, { ...config, image: name }, step())
+    return imageDigest(image) === digestsIn(digests).get(key) ? image : refuse(`its container was removed, and image ${name} has changed`)
+  }
+  const services: WantedService[] = []
+  for (const name of missingServices(box)) {
+    const service = request.services?.[name] ?? refuse(`its service ${name} was removed, and its settings were not recorded`)
+    services.push(wantedService(name, service, await unchanged(name, service.image)))
+  }
+  return { own: box.container === null ? await unchanged(ownImage, config.image) : null, services }
+}
+
+/** Without the recorded ids, a copy of a container could pass for the box's own, and a renamed service would no longer be a part of it. */
+const forgetContainers = async ({ api, record }: Repair, resource: ResourceIdentity, box: Box): Promise<ResourceIdentity> => {
+  const { container: _container, services: _services, ...facts } = resource.facts
+  const unbound = { ...resource, facts }
+  const isUnambiguous = containerIds(await locateWithVolumes(api, unbound)) === containerIds(box)
+  if (!isUnambiguous) refuse('one of its containers was removed, and another was renamed or recreated by hand')
+  await record(unbound)
+  return unbound
+}
+
+const makeNetwork = async ({ api, config }: Repair, box: Box, container: Container | null): Promise<string> => {
+  // Only a container on an internal network has this resolver, whatever its backend's setting is now.
+  const isInternal = container ? container.HostConfig.Dns?.includes('127.0.0.1') === true : config.network === 'internal'
+  const spec = { Name: box.volumeName, Internal: isInternal, Labels: box.volume?.Labels ?? {} }
+  try {
+    return await createNetwork(api, spec, step, () => {})
+  } catch (error) {
+    throw lacksAddresses(error) ? new Error(`${errorText(error)}; ${addressAdvice}`) : error
+  }
+}
+
+/** A stopped container remembers the id of its removed network, and does not start with it. */
+const reconnect = async (api: Api, box: Box, container: Container, network: string): Promise<void> => {
+  const endpoints = Object.entries(container.NetworkSettings.Networks ?? {})
+  const own = endpoints.filter(([key]) => [box.volumeName, box.network, network].includes(key))
+  const stale = own.filter(([key, { NetworkID }]) => key === box.network || (isEngineId(NetworkID) && NetworkID !== network))
+  for (const [key] of stale) await api.post(`/networks/${key}/disconnect`, { Container: container.Id, Force: true }, step())
+  if (stale.length === own.length) await api.post(`/networks/${box.volumeName}/connect`, { Container: container.Id }, step())
+}
+
+const restoreNetwork = async (repair: Repair, box: Box): Promise<void> => {
+  const { api } = repair
+  const container = box.container && (await api.container(box.container.Id, step()))
+  const network = box.networks.length === 0 ? await makeNetwork(repair, box, container) : laterNetworkOf(box)?.Id
+  if (network !== undefined && container?.State.Running === false) await reconnect(api, box, container, network)
+}
+
+const makeContainers = async ({ api, request, proxies, ...repair }: Repair, box: Box, images: Images): Promise<void> => {
+  const labels = box.volume?.Labels ?? {}
+  const config = { ...repair.config, folder: labels[note.folder] ?? repair.config.folder }
+  let container = box.container?.Id ?? ''
+  if (images.own !== null) {
+    const replacement = { labels, network: box.volumeName }
+    const plan = { request, config, proxies, replacement, image: images.own, services: images.services }
+    const body = containerBody({ ...plan, user: labels[note.user] ?? '', network: box.network })
+    const query = { name: box.nativeId, ...(config.platform !== undefined && { platform: config.platform }) }
+    container = (await api.post<{ Id: string }>('/containers/create', body, step(), query)).Id
+  }
+  for (const service of images.services)
+    await createServiceContainer(api, service, { container, config, labels, part: box.volumeName }, step())
+}
+
+/** Saves the listings for a box that is in use. */
+const runsWhole = async (api: Api, { facts }: ResourceIdentity): Promise<boolean> => {
+  if (facts['container'] === undefined) return false
+  const ids = [facts['container'], ...Object.values(recordedServices(facts))]
+  const [own, ...services] = await Promise.all(ids.map((id) => api.container(id, step())))
+  return own?.State.Running === true && !services.includes(null)
+}
+
+const replaceMissing = async (repair: Repair, recorded: ResourceIdentity): Promise<RepairOutcome> => {
+  const { api } = repair
+  if (await runsWhole(api, recorded)) return { kind: 'intact' }
+  const box = await locateWithVolumes(api, recorded)
+  const lacksContainer = box.container === null || missingServices(box).length > 0
+  const images = lacksContainer ? await unchangedImages(repair, box) : null
+  const resource = images ? await forgetContainers(repair, recorded, box) : recorded
+  await restoreNetwork(repair, box)
+  if (images) await makeContainers(repair, box, images)
+  const hasNewContainers = resource.facts['container'] === undefined
+  const whole = hasNewContainers || box.networks.length === 0 ? await locateWithVolumes(api, resource) : box
+  if (whole.container === null || missingServices(whole).length > 0) throw new Error('a new container was removed again')
+  const repaired = { ...resource, facts: { ...resource.facts, ...resourceOf(whole, resource.scope).facts } }
+  if (hasNewContainers) return { kind: 'repaired', resource: repaired }
+  if (repaired.facts['network'] !== resource.facts['network']) await repair.record(repaired)
+  return { kind: 'intact' }
+}
+
+/** @throws if a call fails, after which the repair can be repeated */
+export const repairBox = (repair: Repair, resource: ResourceIdentity): Promise<RepairOutcome> =>
+  replaceMissing(repair, resource).catch((error: unknown) => {
+    if (error instanceof Irreparable) return { kind: 'refused', why: error.message }
+    throw error
+  })
