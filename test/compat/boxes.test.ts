@@ -6,6 +6,7 @@ import { unpackBefore } from '../chaos/before.ts'
 import { boxAt } from '../cli/boxes/box.ts'
 import { makeBusybox } from '../library/world.ts'
 import { openWorkTree } from '../modes/work-tree-world.ts'
+import { slow } from '../modes/world.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
 import { scratchFolder } from '../support/git.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
@@ -42,6 +43,31 @@ withOwnDocker('a box of an earlier version', () => {
     await ok('run --sync-back')
     expect(home('cat code')).toBe('edited\n')
     expect((await before('heartbeat', '.')).stdout).toContain('Renewed')
+  })
+
+  it('from 32af7504 gets a new network but no new container, and that version uses and deletes a repaired box', slow, async () => {
+    const old = unpackBefore({ commit: '32af7504' })
+    onTestFinished(() => old.remove())
+    const { root, environment, docker, ok, json, pass, boxes } = await openWorkTree('direct')
+    const before = (...words) => promisify(execFile)(old.program, words, { cwd: `${root}/a`, env: environment })
+    const sleepAndPrune = async (what) => {
+      await pass(40)
+      await docker(what, 'prune', '--force')
+    }
+    await before('run', '--', 'sh', '-c', 'echo old > notes')
+    const first = await json('status .')
+    await sleepAndPrune('network')
+    expect((await ok('run -- cat notes')).out).toBe('old\n')
+    await sleepAndPrune('system')
+    expect((await ok('run -- echo new > notes')).err).toContain('did not record its image')
+    await ok(`stop ${first.id}`)
+
+    await sleepAndPrune('system')
+    await ok('run -- true')
+    await pass(40)
+    expect((await before('run', '--', 'cat', 'notes')).stdout).toBe('new\n')
+    expect((await before('stop', (await json('status .')).id)).stdout).toContain('Deletion verified')
+    expect(await boxes()).toEqual({})
   })
 })
 

@@ -3,6 +3,7 @@ import { directLabels } from '../../src/model/direct/labels.ts'
 import { wokenFacts } from '../../src/model/direct/wake.ts'
 import { expiryLabel } from '../../src/model/labels/expiry.ts'
 import { decideReuse } from '../../src/model/lease/reuse.ts'
+import { changedOptions } from '../../src/model/lease/tree-name.ts'
 
 const hour = 3_600_000
 const createdAt = 1_800_000_000_000
@@ -14,6 +15,21 @@ const decide = (changes, stage, ageMs) => decideReuse({ ...lease, ...changes }, 
 it('replaces a box for its age only if it cannot be woken', () => {
   const kinds = [true, false].map((wakes) => decide({ wakes, ttlSeconds: 86_400 }, 'before', 23.9 * hour).kind)
   expect(kinds).toEqual(['reuse', 'replace'])
+})
+
+it('does not replace a box whose wake has used up most of a short TTL', () => {
+  const kinds = [true, false].map((wakes) => decide({ wakes }, 'after', hour).kind)
+  expect(kinds).toEqual(['reuse', 'replace'])
+})
+
+it.each([
+  ['options', {}, ['slug']],
+  ['options', { labels: { team: 'b' } }, ['label team']],
+  ['options', { labels: { team: 'a', lease_token: 'withheld' } }, ['withholdToken option']],
+  ['machine', { machine: { type: 'large', image: 'other' } }, ['type']],
+])('names what changed among the %s: %j', (aspect, changes, names) => {
+  const before = { labels: { team: 'a' } }
+  expect(changedOptions(aspect, before, { ...before, ...changes })).toEqual(names)
 })
 
 it('reports no failed extension where none was worth trying', () => {

@@ -3,7 +3,6 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { sh } from '../cli/boxes/checkout.ts'
 import { executable } from '../support/coordinator.ts'
@@ -84,7 +83,8 @@ const moveImage = async (docker, image, ...changes) => {
   onTestFinished(() => docker('tag', before, image))
 }
 
-const suite = () =>
+/** @param killedAfter the prunes after which a repair is killed at each of its calls */
+const suite = (killedAfter) =>
   describe('a pruned box', slow, () => {
     beforeAll(async () => importServiceImages((await dockerEngine()).host), slow.timeout)
 
@@ -143,15 +143,15 @@ const suite = () =>
       await pass(40)
       const rebuilt = (image) => ({ ...image, Id: `sha256:${'1'.repeat(64)}` })
       proxy.lies = [{ when: /GET \S+images\/\S+client/, status: 200, afterwards: true, body: rebuilt }]
-      let hasStarted = false
+      // Half a minute passes between the guard's first report and the renewal.
+      const steps = [/containers\/\w+\/start/, /containers\/\w+\/exec/, /containers\/json/]
       proxy.before = async (call) => {
-        const isFirstAfterStart = hasStarted && call.includes('/exec')
-        hasStarted = !isFirstAfterStart && (hasStarted || /containers\/\w+\/start/.test(call))
-        // The guard's own clock must pass the idle timeout.
-        if (isFirstAfterStart) await sleep(5000)
+        if (!steps[0]?.test(call)) return
+        steps.shift()
+        if (steps.length === 0) await pass(0.5)
       }
-      await ok('run --idle 2s -- true')
-      expect((await json('status .')).id).toBe(id)
+      await ok('run --idle 10s -- true')
+      expect([(await json('status .')).id, steps]).toEqual([id, []])
     })
 
     if (tier !== 'release') return
@@ -197,9 +197,9 @@ const suite = () =>
     })
 
     const long = { timeout: 1_800_000 * patience }
-    /** The image is the first thing that a run reads of its box. */
-    const firstCall = /GET \S+\/images\//
-    it.each(['network', 'system'])('keeps its rows when the client is killed at each call after a %s prune', long, async (what) => {
+    /** Every call before this one only reads. */
+    const firstCall = /POST \S+networks\/create/
+    it.for(killedAfter)('keeps its rows when the client is killed at each call after a %s prune', long, async (what) => {
       const { id, ok, json, sleepAndPrune, killRunAt, parts, expectVerifiedDeletion } = await openWithRow()
       const whole = await parts()
       let count = 0
@@ -211,7 +211,7 @@ const suite = () =>
         // A reader that a kill has left stays until the next prune or the deletion.
         expect([count, ...(await parts()).slice(1)]).toEqual([count, ...whole.slice(1)])
       }
-      expect(count).toBeGreaterThan(20)
+      expect(count).toBeGreaterThan(15)
       await expectVerifiedDeletion()
     })
 
@@ -226,6 +226,13 @@ const suite = () =>
     )
   })
 
-const engines = { Docker: () => startDocker('own'), 'Docker 26': () => startDocker('own', '26'), Podman: startPodman }
-for (const [name, start] of Object.entries(engines).slice(0, tier === 'release' ? undefined : 1))
-  withOwnDocker(`repair on ${name}`, suite, start)
+withOwnDocker('repair on Docker', () => suite(['network', 'system']))
+if (tier === 'release') {
+  withOwnDocker(
+    'repair on Engine 26',
+    () => suite([]),
+    () => startDocker('own', '26'),
+  )
+  // Podman prunes no network that a stopped container uses.
+  withOwnDocker('repair on Podman', () => suite(['system']), startPodman)
+}

@@ -9,20 +9,20 @@ import { type LeasedBox, readStopped } from '../leases/stopped.ts'
 import { readBox, updateLabels } from './box.ts'
 import { loadRecord, requireClaim } from './record.ts'
 import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
-import { mayLackService, startDirect } from './start.ts'
+import { lacksService, startDirect } from './start.ts'
 
 /** Starts nothing if the box runs, or a heartbeat with this `intent` would be refused. */
 export const restartDirect = async (runtime: DirectRuntime, box: LeasedBox, intent?: 'use' | 'reclaim'): Promise<Wake> => {
   const isRunning = (await readStopped(runtime.context, box)) === null
-  if (isRunning && !mayLackService(box)) return notStarted
+  if (isRunning && !(await lacksService(runtime, box))) return notStarted
   return withClaim(runtime, box.lease.id, async (file) => {
     const record = await loadRecord(runtime, file.leaseID)
     if (record.instance.state !== 'busy') return notStarted
     const [claim, facts] = [requireClaim(file, record), leaseFacts(record.lease)]
     const isRetained = facts.releaseDeletes === false
     if (!isReady(claim) || (intent && !isRetained && claimUse(claim, runtime.repoRoot, intent).kind === 'refused')) return notStarted
-    const observed = await readBox(runtime, record, 'holder')
-    if (observed.kind === 'unreadable' && !isRunning) return { outcome: 'failed', why: `it cannot be read: ${observed.why}` }
+    const observed = await readBox(runtime, record)
+    if (observed.kind === 'unreadable') return { outcome: 'failed', why: `it cannot be read: ${observed.why}` }
     // The tags of a box that is started must match. For one that is gone, the start gives the reason.
     if (observed.kind !== 'present' && !(await readStopped(runtime.context, record))?.why) return notStarted
     const labels = (observed.kind === 'present' ? observed.labels : null) ?? movingLabels({ ...facts, state: 'ready' })
@@ -38,4 +38,11 @@ export const restartDirect = async (runtime: DirectRuntime, box: LeasedBox, inte
     if (hasStarted(wake)) await updateLabels(runtime, await loadRecord(runtime, file.leaseID), to, to.lastTouchedAt)
     return wake
   })
+}
+
+/** For a command that names its box. A box that runs can be entered, even if its missing service could not be replaced. */
+export const restartToEnter = async (runtime: DirectRuntime, box: LeasedBox, intent?: 'use' | 'reclaim'): Promise<Wake> => {
+  const wake = await restartDirect(runtime, box, intent)
+  const runs = 'why' in wake && (await readStopped(runtime.context, await loadRecord(runtime, box.lease.id))) === null
+  return runs ? notStarted : wake
 }

@@ -6,7 +6,7 @@ import { hasStarted, notStarted, type Wake } from '../../model/lease/stopped.ts'
 import type { RepairOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { adoptedFrom, identityColumns, identityOf, updateAttempt } from '../../store/attempts.ts'
 import { providerOf } from '../context.ts'
-import { holdOn, readStopped, startBox } from '../leases/stopped.ts'
+import { callOnBox, holdOn, type LeasedBox, readStopped, startBox } from '../leases/stopped.ts'
 import { requestOf } from '../provision/request.ts'
 import { type LeaseRecord, loadRecord } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
@@ -30,8 +30,11 @@ const repairBox = async (runtime: DirectRuntime, record: LeaseRecord): Promise<R
   return repair(identity, request, { record: (resource) => recordIdentity(runtime, record, resource) })
 }
 
-/** A running box can have lost the container of a service that had exited. */
-export const mayLackService = ({ instance }: Pick<LeaseRecord, 'instance'>): boolean => instance.services !== null
+/** A prune also removes the container of a service that has exited beside a running box. A failed read leaves the box as it is. */
+export const lacksService = async ({ context }: DirectRuntime, box: LeasedBox): Promise<boolean> => {
+  const reading = callOnBox(context, box, ({ stopped }, identity, call) => stopped?.lacksService?.(identity, box.config, call))
+  return (await reading.catch(() => false)) === true
+}
 
 /**
  * The caller has checked that the box may run. Afterwards it must load the record again, and update the labels.
@@ -40,7 +43,7 @@ export const mayLackService = ({ instance }: Pick<LeaseRecord, 'instance'>): boo
 export const startDirect = async (runtime: DirectRuntime, record: LeaseRecord, factsAt: (nowMs: number) => MovingFacts): Promise<Wake> => {
   const { context } = runtime
   const stopped = await readStopped(context, record)
-  if (stopped === null && !mayLackService(record)) return notStarted
+  if (stopped === null && !(await lacksService(runtime, record))) return notStarted
   let repair: RepairOutcome | null
   try {
     repair = await repairBox(runtime, record)

@@ -30,7 +30,7 @@ import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { driftOf } from './drift.ts'
 import { hasCode, type NamedBoxes } from './named-boxes.ts'
-import { holdOn, isRenewable, type LeasedBox } from './stopped.ts'
+import { holdOn, isRenewable, type LeasedBox, readStopped } from './stopped.ts'
 
 export interface Reuse extends ReuseRequest {
   key: string
@@ -212,6 +212,12 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
   return { kind: 'reused', row: reuse.keep ? { ...named.lease, keep: 1 } : named.lease, warnings }
 }
 
+/** A hold prevents the start of a stopped Docker box, and its services' data can be reached only while it runs. */
+const adviceIfHeld = async (context: EngineContext, box: LeasedBox): Promise<string> => {
+  const holdId = box.lease.provider === 'docker' ? await holdOn(context, box) : null
+  return holdId !== null && (await readStopped(context, box)) !== null ? ` ${heldAdvice(box.lease.id, holdId)}.` : ''
+}
+
 /** Says what becomes of the box that has lost the name. */
 export const leaveNamed = async (context: EngineContext, { name, boxes }: Reuse, left: Left): Promise<string> => {
   const { id } = left.lease
@@ -220,8 +226,7 @@ export const leaveNamed = async (context: EngineContext, { name, boxes }: Reuse,
   // The new lease is committed, so this must not fail its request.
   const until = await boxes.leave(left).catch(() => null)
   const files = keepsFiles(left.lease) ? ` ${copyAdvice(id)}.` : ''
-  const holdId = left.lease.provider === 'docker' ? await holdOn(context, left).catch(() => null) : null
-  const held = holdId === null ? '' : ` ${heldAdvice(id, holdId)}.`
+  const held = await adviceIfHeld(context, left).catch(() => '')
   const end =
     until === null ? `It stays until you delete it, as with "leasehold stop ${id}"` : `Unless it is held, it is deleted after ${iso(until)}`
   return `${opening} was not reused: ${left.why}.${files}${held} ${end}`

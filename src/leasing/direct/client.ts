@@ -2,7 +2,7 @@
  * Answers a command's requests inside its own process, so that one command works with and without a coordinator. Leases go to the direct door. Records and
  * safety switches go through the API's own routes, which are loaded only then and listen on nothing.
  */
-import { restartDirect } from '../../engine/direct/restart.ts'
+import { restartToEnter } from '../../engine/direct/restart.ts'
 import type { DirectRuntime } from '../../engine/direct/runtime.ts'
 import { postponeForRetention } from '../../engine/backstop/warnings.ts'
 import { continueDirect, releaseDirect } from '../../engine/direct/end.ts'
@@ -73,7 +73,7 @@ export const directClient = (
     const { ifStopped, intent } = (query ?? {}) as { ifStopped?: 'start' | 'read'; intent?: 'use' | 'reclaim' }
     if (ifStopped)
       return accessIfStopped({ ...runtime.context, direct: true }, runtime.actor, id, ifStopped, (box) =>
-        restartDirect(runtime, box, intent),
+        restartToEnter(runtime, box, intent),
       )
     // No server would accept the lease's token.
     if (action === 'access')

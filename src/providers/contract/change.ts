@@ -118,6 +118,8 @@ export interface StoppedBoxes {
   /** Where the files can be read without starting the box. */
   files(resource: ResourceIdentity, config: Config, context: CallContext): Promise<Access>
   start?: (resource: ResourceIdentity, request: StartRequest, config: Config, context: CallContext) => Promise<StartOutcome>
+  /** Whether a running box needs a repair. Called before each command, so it must be cheap. */
+  lacksService?(resource: ResourceIdentity, config: Config, context: CallContext): Promise<boolean>
   /** Recreates the removed parts of a direct box on its volumes. It may pull an image, so it limits each of its own requests. */
   repair?: (resource: ResourceIdentity, request: CreateRequest, context: RepairContext) => Promise<RepairOutcome>
   /** Writes a direct box's labels without starting it. */

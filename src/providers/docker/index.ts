@@ -35,7 +35,7 @@ import { proxyVariables } from './proxies.ts'
 import { pullIfMissing } from './pull.ts'
 import { createReader } from './reader.ts'
 import { removeBox } from './remove.ts'
-import { repairBox } from './repair.ts'
+import { lacksService, repairBox } from './repair.ts'
 import { scopeNow } from './scope.ts'
 import { recordedDataVolumes, recordedServices } from './services/plan.ts'
 import { readinessOf } from './services/readiness.ts'
@@ -287,6 +287,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
         const origin = resource.facts['container'] === undefined ? 'repair' : 'create'
         return startBox(api, located.box, { ...request, secretEnvironment }, origin, signal)
       },
+      lacksService: (resource, given, { signal }) => lacksService(open(given).api, resource, signal),
       repair(resource, request, context) {
         const { api, config } = open(request.config)
         const pull = async (): Promise<void> => {

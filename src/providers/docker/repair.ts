@@ -37,16 +37,18 @@ const refuse = (why: string): never => {
   throw new Irreparable(why)
 }
 
-/** The Engine would silently create a missing volume for a new container, and a database would then start empty. */
-const locateWithVolumes = async (api: Api, resource: ResourceIdentity): Promise<Box> => {
+const locateBox = async (api: Api, resource: ResourceIdentity): Promise<Box> => {
   const located = await locate(api, resource, step())
   if (located.kind === 'unknown') throw new Error(located.error)
-  if (located.kind !== 'box') return refuse(notThere(located))
-  const { box } = located
+  return located.kind === 'box' ? located.box : refuse(notThere(located))
+}
+
+/** The Engine would silently create a missing volume for a new container, and a database would then start empty. */
+const requireVolumes = (box: Box): void => {
   const present = new Set([box.volume, box.guardVolume, ...box.dataVolumes].map((volume) => volume?.Name))
   const needed = [box.volumeName, guardVolumeOf(box.volumeName), ...dataVolumesIn(box.volumeName, labelsIn(box))]
   const missing = needed.find((name) => !present.has(name))
-  return missing === undefined ? box : refuse(`its volume ${missing} was removed`)
+  if (missing !== undefined) refuse(`its volume ${missing} was removed`)
 }
 
 const missingServices = (box: Box): string[] => {
@@ -89,7 +91,7 @@ const unchangedImages = async (repair: Repair, box: Box): Promise<Images> => {
 const forgetContainers = async ({ api, record }: Repair, resource: ResourceIdentity, box: Box): Promise<ResourceIdentity> => {
   const { container: _container, services: _services, ...facts } = resource.facts
   const unbound = { ...resource, facts }
-  const isUnambiguous = containerIds(await locateWithVolumes(api, unbound)) === containerIds(box)
+  const isUnambiguous = containerIds(await locateBox(api, unbound)) === containerIds(box)
   if (!isUnambiguous) refuse('one of its containers was removed, and another was renamed or recreated by hand')
   await record(unbound)
   return unbound
@@ -98,7 +100,7 @@ const forgetContainers = async ({ api, record }: Repair, resource: ResourceIdent
 const makeNetwork = async ({ api, config }: Repair, box: Box, container: Container | null): Promise<string> => {
   // Only a container on an internal network has this resolver, whatever its backend's setting is now.
   const isInternal = container ? container.HostConfig.Dns?.includes('127.0.0.1') === true : config.network === 'internal'
-  const spec = { Name: box.volumeName, Internal: isInternal, Labels: box.volume?.Labels ?? {} }
+  const spec = { Name: box.volumeName, Internal: isInternal, Labels: box.volume?.Labels ?? labelsIn(box) }
   try {
     return await createNetwork(api, spec, step, () => {})
   } catch (error) {
@@ -115,11 +117,15 @@ const reconnect = async (api: Api, box: Box, container: Container, network: stri
   if (stale.length === own.length) await api.post(`/networks/${box.volumeName}/connect`, { Container: container.Id }, step())
 }
 
-const restoreNetwork = async (repair: Repair, box: Box): Promise<void> => {
+/** @returns the id of the network that replaces the box's first; null if that one still exists */
+const restoreNetwork = async (repair: Repair, box: Box): Promise<string | null> => {
   const { api } = repair
+  const later = laterNetworkOf(box)
+  if (box.networks.length > 0 && later === undefined) return null
   const container = box.container && (await api.container(box.container.Id, step()))
-  const network = box.networks.length === 0 ? await makeNetwork(repair, box, container) : laterNetworkOf(box)?.Id
-  if (network !== undefined && container?.State.Running === false) await reconnect(api, box, container, network)
+  const network = later?.Id ?? (await makeNetwork(repair, box, container))
+  if (container?.State.Running === false) await reconnect(api, box, container, network)
+  return network
 }
 
 const makeContainers = async ({ api, request, proxies, ...repair }: Repair, box: Box, images: Images): Promise<void> => {
@@ -137,31 +143,39 @@ const makeContainers = async ({ api, request, proxies, ...repair }: Repair, box:
     await createServiceContainer(api, service, { container, config, labels, part: box.volumeName }, step())
 }
 
-/** Saves the listings for a box that is in use. */
-const runsWhole = async (api: Api, { facts }: ResourceIdentity): Promise<boolean> => {
-  if (facts['container'] === undefined) return false
-  const ids = [facts['container'], ...Object.values(recordedServices(facts))]
-  const [own, ...services] = await Promise.all(ids.map((id) => api.container(id, step())))
-  return own?.State.Running === true && !services.includes(null)
+const lacksContainer = (box: Box): boolean => box.container === null || missingServices(box).length > 0
+
+const withPartsOf = (box: Box, resource: ResourceIdentity): ResourceIdentity => ({
+  ...resource,
+  facts: { ...resource.facts, ...resourceOf(box, resource.scope).facts },
+})
+
+/** Also completes a repair that was interrupted. @returns the identity with the ids of all parts */
+const replaceContainers = async (repair: Repair, recorded: ResourceIdentity, box: Box): Promise<ResourceIdentity> => {
+  requireVolumes(box)
+  const images = lacksContainer(box) ? await unchangedImages(repair, box) : { own: null, services: [] }
+  const unbound = await forgetContainers(repair, recorded, box)
+  await restoreNetwork(repair, box)
+  await makeContainers(repair, box, images)
+  // A prune may have run meanwhile.
+  const repaired = await locateBox(repair.api, unbound)
+  requireVolumes(repaired)
+  if (lacksContainer(repaired)) throw new Error('a new container was removed again')
+  return withPartsOf(repaired, unbound)
 }
 
 const replaceMissing = async (repair: Repair, recorded: ResourceIdentity): Promise<RepairOutcome> => {
-  const { api } = repair
-  if (await runsWhole(api, recorded)) return { kind: 'intact' }
-  const box = await locateWithVolumes(api, recorded)
-  const lacksContainer = box.container === null || missingServices(box).length > 0
-  const images = lacksContainer ? await unchangedImages(repair, box) : null
-  const resource = images ? await forgetContainers(repair, recorded, box) : recorded
-  await restoreNetwork(repair, box)
-  if (images) await makeContainers(repair, box, images)
-  const hasNewContainers = resource.facts['container'] === undefined
-  const whole = hasNewContainers || box.networks.length === 0 ? await locateWithVolumes(api, resource) : box
-  if (whole.container === null || missingServices(whole).length > 0) throw new Error('a new container was removed again')
-  const repaired = { ...resource, facts: { ...resource.facts, ...resourceOf(whole, resource.scope).facts } }
-  if (hasNewContainers) return { kind: 'repaired', resource: repaired }
-  if (repaired.facts['network'] !== resource.facts['network']) await repair.record(repaired)
+  const box = await locateBox(repair.api, recorded)
+  if (lacksContainer(box) || recorded.facts['container'] === undefined)
+    return { kind: 'repaired', resource: await replaceContainers(repair, recorded, box) }
+  const network = await restoreNetwork(repair, box)
+  if (network !== null && network !== recorded.facts['network']) await repair.record({ ...recorded, facts: { ...recorded.facts, network } })
   return { kind: 'intact' }
 }
+
+/** Whether the container of a recorded service is gone. */
+export const lacksService = async (api: Api, { facts }: ResourceIdentity, signal: AbortSignal): Promise<boolean> =>
+  (await Promise.all(Object.values(recordedServices(facts)).map((id) => api.container(id, signal)))).includes(null)
 
 /** @throws if a call fails, after which the repair can be repeated */
 export const repairBox = (repair: Repair, resource: ResourceIdentity): Promise<RepairOutcome> =>
