@@ -10,7 +10,7 @@ import { startDockerProxy } from '../support/docker-proxy.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 import { startDocker } from '../support/services/docker.ts'
 import { startPodman } from '../support/services/podman.ts'
-import { clientImage, db, importServiceImages } from '../support/services/service-images.ts'
+import { cache, clientImage, db, importServiceImages } from '../support/services/service-images.ts'
 import { tier } from '../support/tiers.ts'
 import { patience } from '../support/until.ts'
 import { openComputer, slow } from './world.ts'
@@ -31,8 +31,14 @@ const open = async (settings = {}, backend = []) => {
   sh(join(root, 'a'), 'git init -q -b main; git add .; git commit -qm one')
   await ok('warmup --trust')
   const lease = await computer.json('status .')
-  /** Podman has no build cache to prune, and says so last. */
-  const prune = (what) => docker(what, 'prune', '--force').catch(() => {})
+  const prune = async (what) => {
+    // Podman has no build cache to prune, and says so last. It removes a box only once an earlier prune has removed its services.
+    for (let round = 0; round < 2; round += 1) await docker(what, 'prune', '--force').catch(() => {})
+  }
+  onTestFinished(async () => {
+    const ids = await docker('ps', '--all', '--quiet', '--filter', 'label=leasehold.service')
+    if (ids !== '') await docker('rm', '--force', ...ids.split('\n'))
+  })
   const sleepAndPrune = async (what) => {
     await pass(40)
     await expect.poll(() => docker('ps', '--quiet')).toBe('')
@@ -74,13 +80,11 @@ const openWithRow = async (...more) => {
   return box
 }
 
-/** Moves the image's name to a copy with these changes, until the test ends. */
-const moveImage = async (docker, image, ...changes) => {
-  const [before, base] = [await docker('inspect', '--format', '{{.Id}}', image), await docker('create', '--network', 'none', image, 'true')]
-  await docker('tag', image, `${image}-before`)
-  await docker('commit', ...changes.flatMap((change) => ['--change', change]), base, image)
-  await docker('rm', '--volumes', base)
-  onTestFinished(() => docker('tag', before, image))
+/** Gives the name of the box's image to another image, until the test ends. */
+const moveImage = async (docker) => {
+  await docker('tag', clientImage, `${clientImage}-before`)
+  await docker('tag', cache.image, clientImage)
+  onTestFinished(() => docker('tag', `${clientImage}-before`, clientImage))
 }
 
 /** @param killedAfter the prunes after which a repair is killed at each of its calls */
@@ -158,11 +162,11 @@ const suite = (killedAfter) =>
 
     it.each([
       ['a data volume is missing', /its volume \S+data-db-0 was removed/],
-      ['an image has changed', /image leasehold-test-postgres:1 has changed/],
+      ['an image has changed', /image leasehold-test-client:1 has changed/],
     ])('is replaced, and left as it is, if %s', async (what, why) => {
       const { ok, docker, sleepAndPrune, parts, expectVerifiedDeletion } = await open({ services })
       await sleepAndPrune('system')
-      if (what === 'an image has changed') await moveImage(docker, db.image, 'ENV NEWER=1')
+      if (what === 'an image has changed') await moveImage(docker)
       else await docker('volume', 'rm', await docker('volume', 'ls', '--quiet', '--filter', 'name=data-db-0'))
       const before = await parts()
       expect((await ok('run -- true')).err).toMatch(why)

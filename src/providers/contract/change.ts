@@ -100,7 +100,7 @@ export type StartOutcome = 'restarted' | 'resumed' | { refusal: string }
 
 export interface RepairContext {
   /** Commits new facts of the box's identity. */
-  record(resource: ResourceIdentity): Promise<void>
+  record: (resource: ResourceIdentity) => Promise<void>
 }
 
 export type RepairOutcome =
