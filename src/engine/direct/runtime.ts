@@ -40,7 +40,7 @@ export interface RuntimeOptions {
   guard: string
 }
 
-export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot'> {
+export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot' | 'guard'> {
   context: EngineContext
   self: Self
   actor: Actor
@@ -87,6 +87,7 @@ export const openRuntime = async ({ context, self }: Engine, { claims, user, rep
     self,
     claims,
     repoRoot,
+    guard,
     actor: { name: user, role: 'admin', project: null, onlyLease: null },
     provision: provisionPipeline(context, upkeep, asDirect(guard, claims)),
     remove: removePipeline({ ...context, direct: true }),
