@@ -2,9 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { attachBox } from '../../src/library/index.ts'
+import { openCloud } from '../../src/providers/simulated/cloud.ts'
 import { detachedRecord } from '../../src/store/detached.ts'
 import { unsavedRecord } from '../../src/store/unsaved.ts'
 import { sh } from '../cli/boxes/checkout.ts'
+import { tier } from '../support/tiers.ts'
 import { modes, openComputer, slow } from './world.ts'
 
 const day = 24 * 60
@@ -12,7 +14,7 @@ const day = 24 * 60
 const attach = ({ environment, root }, id) => {
   const folder = process.cwd()
   process.chdir(`${root}/a`)
-  const attaching = attachBox(id, { environment })
+  const attaching = attachBox(id, { environment, provider: 'process' })
   process.chdir(folder)
   return attaching
 }
@@ -27,7 +29,9 @@ const reasons = {
   undownloaded: ({ cli }, flags) => cli(`run ${flags} --download pipe --download-to ../to -- mkfifo pipe`),
   unread: ({ ok }, flags) => ok(`run ${flags} --detach -- true`),
   read: ({ ok }, flags) => ok(`run ${flags} --detach -- true`).then(() => ok('logs read --follow')),
-  attached: ({ begin }, flags) => begin(flags),
+  async attached(computer, flags) {
+    computer.client = await computer.begin(flags)
+  },
   open: planted((computer, id) => lock(computer, id, 'session')),
 }
 const all = Object.keys(reasons)
@@ -49,7 +53,12 @@ const onCloud = {
   undownloaded: download([]),
   unread: detached('unread'),
   read: detached('read'),
-  attached: planted((computer, id) => lock(computer, id, 'run')),
+  attached: planted(async (computer, id) => {
+    await lock(computer, id, 'run')
+    const cloud = openCloud(`${computer.root}/simulated.db`)
+    cloud.addTags((await computer.json(`status ${id}`)).cloudID, { state: 'running' })
+    cloud.close()
+  }),
 }
 
 const twice =
@@ -75,9 +84,17 @@ const stopByName = (variables) => async (computer) => {
 const askForBox = async ({ ok, json }) => ok(`stop ${(await json('warmup --slug asks')).id}`)
 const answering = (answer) => twice('cleanup', {}, async () => answer)
 
+/** By now, its guard has stopped the box of the attached command. */
+const afterClient = (act) => async (computer) => {
+  await computer.client?.wait()
+  await act(computer)
+}
+
+const without = (slugs, left) => slugs.filter((slug) => slug !== left)
 const blocked = ['held', 'retained']
 const inUse = ['attached', 'open']
 const lasting = ['kept', ...blocked, ...inUse]
+const afterWeek = without(lasting, 'attached')
 const unsaved = ['unsaved', 'undownloaded']
 const detachedOutput = ['unread', 'read']
 
@@ -106,7 +123,7 @@ const callers = {
   },
   'A heartbeat after the TTL': {
     mode: 'direct',
-    steps: [[100, eachBox(({ cli }, id) => cli(`heartbeat ${id}`)), all, ['kept', ...blocked]]],
+    steps: [[100, eachBox(({ cli }, id) => cli(`heartbeat ${id}`)), all, without(all, 'attached')]],
   },
   '`cleanup`': {
     mode: 'direct',
@@ -114,7 +131,7 @@ const callers = {
       [40, answering('n'), all, lasting],
       [60, answering('n'), [...lasting, ...unsaved, ...detachedOutput], lasting],
       [0, answering('y'), [...lasting, ...unsaved], lasting],
-      [7 * day, twice('cleanup'), lasting],
+      [7 * day, afterClient(twice('cleanup')), afterWeek, lasting],
     ],
   },
   'Automatic cleanup': {
@@ -122,8 +139,8 @@ const callers = {
     steps: [
       [80, askForBox, all],
       [80, askForBox, [...lasting, ...unsaved, ...detachedOutput], all],
-      [7 * day - 100, askForBox, [...lasting, ...detachedOutput], all],
-      [100, askForBox, lasting, all],
+      [7 * day - 100, afterClient(askForBox), [...afterWeek, ...detachedOutput], all],
+      [100, askForBox, afterWeek, all],
     ],
   },
   "A coordinator's expiry": { mode: 'coordinator', steps: [[100, () => {}, blocked]] },
@@ -138,22 +155,29 @@ const rows = Object.entries(callers).flatMap(([name, { mode, needsShell }]) =>
   (mode ? [mode] : modes).flatMap((one) => (needsShell ? ['process'] : ['process', 'simulated']).map((provider) => [one, provider, name])),
 )
 
-it.each(rows)('in mode %s on %s, %s leaves the boxes that it must, and deletes the others', slow, async (mode, provider, name) => {
-  const computer = await openComputer(mode, { provider })
-  const { root, json, settle, pass } = computer
-  const isCloud = provider === 'simulated'
-  for (const [slug, leave] of Object.entries(isCloud ? onCloud : reasons)) {
-    sh(`${root}/a`, `git init -q; git checkout -qb ${slug}`)
-    await leave(computer, `--reuse . --slug ${slug}`)
-  }
-  sh(`${root}/a`, 'git checkout -qb other')
-  const ids = (await json('list')).map(({ id }) => id)
-  expect(ids).toHaveLength(all.length)
-  for (const [at, [minutes, act, stay, cloudStay = stay]] of callers[name].steps.entries()) {
-    if (minutes > 0) await pass(minutes)
-    await act(computer, ids)
-    await settle()
-    const left = (await json('list')).filter(({ cleanup }) => cleanup.state !== 'gone').map(({ slug }) => slug)
-    expect(new Set(left), `step ${at + 1}`).toEqual(new Set(isCloud ? cloudStay : stay))
-  }
-})
+/** A coordinator treats both kinds of box alike, so its cloud machines are left to the release tier. */
+const tierOfRow = ([mode, provider]) => (mode === 'coordinator' && provider === 'simulated' ? 'release' : 'merge')
+
+it.each(rows.filter((row) => tierOfRow(row) === tier))(
+  'in mode %s on %s, %s leaves the boxes that it must, and deletes the others',
+  slow,
+  async (mode, provider, name) => {
+    const computer = await openComputer(mode, { provider })
+    const { root, json, settle, pass } = computer
+    const isCloud = provider === 'simulated'
+    for (const [slug, leave] of Object.entries(isCloud ? onCloud : reasons)) {
+      sh(`${root}/a`, `git init -q; git checkout -qb ${slug}`)
+      await leave(computer, `--reuse . --slug ${slug}`)
+    }
+    sh(`${root}/a`, 'git checkout -qb other')
+    const ids = (await json('list')).map(({ id }) => id)
+    expect(ids).toHaveLength(all.length)
+    for (const [at, [minutes, act, stay, cloudStay = stay]] of callers[name].steps.entries()) {
+      if (minutes > 0) await pass(minutes)
+      await act(computer, ids)
+      await settle()
+      const left = (await json('list')).filter(({ cleanup }) => cleanup.state !== 'gone').map(({ slug }) => slug)
+      expect(new Set(left), `step ${at + 1}`).toEqual(new Set(isCloud ? cloudStay : stay))
+    }
+  },
+)

@@ -59,11 +59,12 @@ withOwnDocker('a box that still waits', () =>
     })
 
     it('waits a week from the end of the hold under which it lost its name', async () => {
-      const { ok, pass, boxes } = await open()
+      const { id, ok, pass, settle, claims } = await open()
       const remains = async (minutes) => {
         await pass(minutes)
         await ok('warmup --reuse other --slug other --keep', 'b')
-        return 'asleep' in (await boxes())
+        await settle()
+        return claims.ids().includes(id)
       }
       await ok('hold add asleep --reason evidence')
       await pass(day)
@@ -79,9 +80,12 @@ withDocker("a detached command's output", () =>
   describe('in a box', slow, () => {
     it('is read after the box has stopped, with the true status', async () => {
       const { ok, cli, json, pass, boxes, docker } = await openWorkTree('direct')
-      await ok('run --detach --no-reuse --slug ends -- echo 41; echo 42; exit 3')
-      await ok('run --detach --no-reuse --slug runs -- echo begun; sleep 600')
-      await ok('warmup --no-reuse --slug none')
+      for (const slug of ['ends', 'runs', 'none']) {
+        await ok(`warmup --no-reuse --slug ${slug}`)
+        await ok(`ssh ${slug} -- mkdir /tmp`)
+      }
+      await ok('run --detach --id ends -- echo 41; echo 42; exit 3')
+      await ok('run --detach --id runs -- echo begun; sleep 600')
       await expect.poll(async () => (await json('logs ends')).state).toBe('ended')
       await expect.poll(async () => (await json('logs runs')).output).toBe('begun\n')
       await pass(100)
@@ -96,7 +100,7 @@ withDocker("a detached command's output", () =>
     it('keeps the box from a stop on another branch until kill has stopped the command', async () => {
       const { ok, cli, home, boxes } = await openWorkTree('direct')
       await ok('run --detach --slug server -- sleep 600')
-      expect((await cli('run --detach --slug server -- true')).status).toBe(125)
+      expect((await cli('run --detach --slug server -- true')).status).toBe(2)
       await ok('logs server')
       home('git checkout -qb other')
       expect((await ok('stop --reuse .')).err).toContain('running or unread')

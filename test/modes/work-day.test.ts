@@ -89,8 +89,11 @@ withOwnDocker('a random day in a work tree', () =>
       await check((box) => named.get(branch) === box.id || !isWanted(box))
     }
 
-    const detach = (script) =>
-      use('.', (own) => ok(`run ${own} --detach --replace -- ${script}`), { detachedUntil: now() + ttl, isUnread: true })
+    const detach = (script) => {
+      // The image has no /tmp, so the output would be kept in memory.
+      const start = (own) => ok(`run ${own} -- mkdir -p /tmp`).then(() => ok(`run ${own} --detach --replace -- ${script}`))
+      return use('.', start, { detachedUntil: now() + ttl, isUnread: true })
+    }
     /** Only without a coordinator does a box stop and wait. */
     const whileAsleep = (work) => async () => {
       const { box } = await run('.')

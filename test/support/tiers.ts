@@ -59,7 +59,7 @@ const partlyRelease = [
   'test/system/{coordinator,kill}.test.ts',
   'test/cli/{own-code,return}-model.test.ts',
   'test/modes/develop.test.ts',
-  'test/modes/own-run.test.ts',
+  'test/modes/{deleters,own-run}.test.ts',
   'test/cli/any-name.test.ts',
   'test/house/readme.test.ts',
   'test/prune/oracle.test.ts',

@@ -15,8 +15,8 @@ export const boxOfPartName = (name: string): string | null => /^(leasehold-[a-z\
 /** Whether the name is an id of the resource or, for a Docker box, the name or id of one of its containers, volumes or its network. */
 export const isNameOf = ({ nativeId, immutableId, facts }: Identity, name: string): boolean => {
   if (name === nativeId || name === immutableId) return true
-  const { volume, container = '', services = '' } = facts
+  const { volume, container = '', network = '', services = '' } = facts
   if (volume === undefined) return false
   if (name === volume || name.startsWith(`${volume}.`)) return true
-  return isEngineIdPrefix(name) && [immutableId, container, ...services.split(/[=,]/)].some((id) => id.startsWith(name))
+  return isEngineIdPrefix(name) && [immutableId, network, container, ...services.split(/[=,]/)].some((id) => id.startsWith(name))
 }
