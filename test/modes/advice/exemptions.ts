@@ -19,6 +19,8 @@ export const exemptions = {
   'needs a cloud machine with SSH': ['box/login.ts: ; release the lease', 'box/setup.ts: the setup script'],
   'is run by test/cli/hetzner.test.ts': ['"leasehold cleanup" once it has expired'],
   'is run by test/library/returns.test.ts': ['box/tree/abandoned.ts: End it with', 'count as unsaved until you repeat'],
+  'is run by test/modes/waking.test.ts': ['To enter it and reach'],
+  'is printed in test/modes/repair.test.ts': ['It keeps its files, so retry'],
   'is run by test/modes/develop.test.ts': ['leasing/run/watch.ts: Run'],
   'needs a wait of 30 seconds or more in real time': [
     'any remaining resources are being deleted',
