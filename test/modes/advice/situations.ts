@@ -292,12 +292,11 @@ const docker = [
   ['a released, held box after a reboot', [make, hold, tryTo('stop one'), reboot, enter], 'cp'],
   ['a heartbeat after a reboot', [make, reboot, 'heartbeat one'], { direct: 'cp stop' }],
   ['a held box after a reboot', [make, hold, reboot, 'ssh one -- true'], 'cp'],
-  ['a name that has moved on', [make, hold, reboot, 'warmup --reuse dev --json'], 'cp'],
+  ['a name that has moved on', [make, hold, reboot, 'warmup --reuse dev --json'], 'cp stop hold ssh'],
   [
     'a name that has left a kept box',
     [make.replace('run', 'run --keep'), hold, reboot, 'warmup --reuse dev --json'],
-    { direct: 'cp stop' },
-    { fix: ['hold remove one'] },
+    { direct: 'cp stop hold ssh stop' },
   ],
   [
     'a kept box that had the name',
