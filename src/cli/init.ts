@@ -4,7 +4,9 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Option, type Command } from 'commander'
 import { repositoryRoot } from '../lib/git-root.ts'
+import { missingIn, verdictLine, verdictOf } from '../model/repo/starter/notes.ts'
 import { keysFromFile } from '../model/settings/trust.ts'
+import { printable } from './output/text.ts'
 import { hideFromPrettier, withStarter } from './repo/starter.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
@@ -75,17 +77,25 @@ const warnIfHiding = async (cli: Cli, config: string): Promise<void> => {
 /** Writes no schema, because that file can fail a project's own checks. */
 const writeDockerStarter = async (cli: Cli, flags: Flags, config: string): Promise<void> => {
   const { dockerStarter } = await import('./repo/docker-starter.ts')
-  const { text, choices, command, gaps } = await dockerStarter(dirname(config))
+  const { text, choices, command, notes } = await dockerStarter(dirname(config))
   install(text, config)
   const sources = Object.fromEntries(choices.filter(({ source }) => source !== '').map(({ key, source }) => [key, source]))
   for (const [key, source] of Object.entries(sources)) cli.say(`${key}: from ${source}`)
   if (command !== null) cli.say(`test command: ${command.replaceAll('\n', '; ')}`)
-  for (const gap of gaps) cli.warn(`not translated: ${gap}`)
+  for (const note of notes) if (note.level === 'action') cli.warn(`not translated: ${note.text}`)
   const schema = fileURLToPath(packageFile('docs/reference/leasehold-repo.schema.json'))
   cli.show(
     flags,
-    { config, schema, command, sources, notTranslated: gaps },
-    () => `Wrote ${config}. Review it, then run "leasehold run --job test".\n`,
+    {
+      config,
+      schema,
+      command,
+      sources,
+      verdict: verdictOf(notes),
+      missing: missingIn(notes),
+      notTranslated: notes.map((note) => note.text),
+    },
+    () => `Wrote ${config}. Review it, then run "leasehold run --job test".\n${printable(verdictLine(notes))}\n`,
   )
 }
 

@@ -53,7 +53,7 @@ it('init translates the workflow that runs the tests, and reads nothing through 
   const { root, run } = repository(files)
   symlinkSync('.env', join(root, '.nvmrc'))
   expect(missingInstallHint(root).join()).toMatch(/package-lock.json.*init --repo/)
-  const { config, sources } = JSON.parse((await run(['init', '--repo', '--provider', 'docker', '--json'])).out)
+  const { config, sources, verdict, notTranslated } = JSON.parse((await run(['init', '--repo', '--provider', 'docker', '--json'])).out)
   const { defaults, jobs } = await readRepoFile(config)
   expect(defaults).toEqual({
     provider: 'docker',
@@ -68,9 +68,10 @@ it('init translates the workflow that runs the tests, and reads nothing through 
     { env: { CI: 'true' }, run: 'npm run db:migrate\nnpm run test:ci' },
     '.github/workflows/ci.yml, job test',
   ])
-  expect(readFileSync(config, 'utf8')).toMatch(
-    /# - .*bad.yml.*\n# - the variable LICENSE.*\n# - .*not 54320.*\n# - the workflow also runs: .\/seed\n# - .*keep: true\n$/,
-  )
+  expect([verdict, notTranslated.join('\n')]).toEqual([
+    'partial',
+    expect.stringMatching(/^.*bad.yml.*\n.*step ".\/seed"\n.*keep: true.*\n.*variable LICENSE.*\n.*not 54320.*$/),
+  ])
 })
 
 it.each(['utf8', 'utf16le'])('reads a .env file in %s', (encoding) => {

@@ -1,11 +1,15 @@
 /** The file that `init --repo --provider docker` writes. It only reads the repository, and never through a link. */
-import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import { readYamlFile } from '../../leasing/settings/config-file.ts'
+import { localActionsIn } from '../../model/repo/starter/actions.ts'
 import { planStarter, type Starter } from '../../model/repo/starter/index.ts'
+import { pathIn } from '../../model/repo/starter/languages/language.ts'
+import { missing, type Note, verdictLine, verdictOf } from '../../model/repo/starter/notes.ts'
 import { printable } from '../output/text.ts'
 import { messageOf } from '../support/errors.ts'
+import { readerOf, statIn } from './starter.ts'
 
 const header = `# A draft: review it, then run the tests with "leasehold run --job test".
 
@@ -34,29 +38,55 @@ const listFiles = (root: string): { paths: string[]; unread: string[] } => {
   return { paths, unread }
 }
 
-/** @param root without links */
+const comment = (text: string): string => `# ${printable(text).replaceAll(/\s+/g, ' ')}\n`
+
+const headings: [Note['level'], string][] = [
+  ['missing', 'The draft is partial. It leaves out:'],
+  ['action', 'Check before the first run:'],
+  ['remark', 'Also not translated:'],
+]
+
+const lastComment = (notes: Note[]): string => {
+  const lists = headings.flatMap(([level, heading]) => {
+    const lines = notes.filter((note) => note.level === level).map(({ text }) => `- ${text}`)
+    return lines.length > 0 ? [heading, ...lines] : []
+  })
+  return [...(verdictOf(notes) === 'complete' ? [verdictLine(notes)] : []), ...lists].map(comment).join('')
+}
+
 export const dockerStarter = async (root: string): Promise<Starter & { text: string }> => {
-  const statOf = (path: string) =>
-    existsSync(join(root, path)) && realpathSync(join(root, path)) === join(root, path) ? statSync(join(root, path)) : null
-  const read = (path: string): string | null =>
-    statOf(path)?.isFile() ? readFileSync(join(root, path), 'utf8').trimStart().replaceAll('\r\n', '\n') : null
-  const workflows = new Map<string, unknown>()
   const { paths, unread } = listFiles(root)
-  const names = statOf(workflowFolder)?.isDirectory() ? readdirSync(join(root, workflowFolder)).toSorted() : []
-  for (const path of names.map((name) => `${workflowFolder}/${name}`)) {
-    if (!/\.ya?ml$/.test(path) || !statOf(path)?.isFile()) continue
+  const parse = async (path: string): Promise<unknown> => {
     try {
-      workflows.set(path, (await readYamlFile(join(root, path)))?.value)
+      return statIn(root, path)?.isFile() ? (await readYamlFile(join(root, path)))?.value : undefined
     } catch (error) {
       unread.push(messageOf(error).replaceAll(`${root}/`, ''))
+      return undefined
     }
   }
-  const starter = planStarter({ read, paths }, workflows)
-  const gaps = [...unread, ...starter.gaps]
-  const comment = (text: string): string => `# ${printable(text).replaceAll(/\s+/g, ' ')}\n`
+  const names = statIn(root, workflowFolder)?.isDirectory() ? readdirSync(join(root, workflowFolder)).toSorted() : []
+  const workflows = new Map<string, unknown>()
+  for (const path of names.filter((name) => /\.ya?ml$/.test(name)).map((name) => `${workflowFolder}/${name}`))
+    workflows.set(path, await parse(path))
+  const actions = new Map<string, unknown>()
+  const folders = new Set([...workflows.values()].flatMap(localActionsIn))
+  for (const folder of folders) {
+    const definition = (await parse(pathIn(folder, 'action.yml'))) ?? (await parse(pathIn(folder, 'action.yaml')))
+    actions.set(folder, definition)
+    for (const nested of localActionsIn(definition)) folders.add(nested)
+  }
+  const starter = planStarter({ files: { read: readerOf(root), paths }, workflows, actions })
+  const notes = [
+    ...unread.map((reason) =>
+      missing(`any tests in a path that could not be read: ${reason}`, 'fix that, delete the draft and run init again'),
+    ),
+    ...starter.notes,
+  ]
   const sections = starter.choices.map(
-    ({ key, value, source }) => (source && `\n${comment(`From ${source}.`)}`) + stringify({ [key]: value }, { lineWidth: 0 }),
+    (choice) =>
+      (choice.source && `\n${comment(`From ${choice.source}.`)}`) +
+      (choice.comment ? comment(choice.comment) : '') +
+      stringify({ [choice.key]: choice.value }, { lineWidth: 0 }),
   )
-  if (gaps.length > 0) sections.push('\n', ['Not translated:', ...gaps.map((gap) => `- ${gap}`)].map(comment).join(''))
-  return { ...starter, gaps, text: header + sections.join('') }
+  return { ...starter, notes, text: `${header}${sections.join('')}\n${lastComment(notes)}` }
 }

@@ -1,24 +1,27 @@
 /** Fits what `init --repo` writes to the repository's tools. */
-import { appendFileSync, existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
+import { appendFileSync, existsSync, lstatSync, readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { plainCommandsOf } from '../../model/repo/starter/package-manager.ts'
 
-/** Lockfile, install command and test command. The first lockfile that exists is used. Images with Node.js may have only npm. */
-const tools = [
-  ['pnpm-lock.yaml', 'npx --yes pnpm install --frozen-lockfile', 'npx --yes pnpm test'],
-  ['yarn.lock', 'npx --yes yarn install --frozen-lockfile', 'npx --yes yarn test'],
-  ['bun.lock', 'npx --yes bun install --frozen-lockfile', 'npx --yes bun run test'],
-  ['package-lock.json', 'npm ci', 'npm test'],
-  ['uv.lock', 'uv sync --locked', 'uv run pytest'],
-  ['poetry.lock', 'poetry install', 'poetry run pytest'],
-  ['Cargo.lock', 'cargo fetch --locked', 'cargo test'],
-  ['go.sum', 'go mod download', 'go test ./...'],
-  ['Gemfile.lock', 'bundle install', 'bundle exec rake test'],
-  ['composer.lock', 'composer install', 'vendor/bin/phpunit'],
-] as const
+/** @returns null if the path does not exist, or leads through a link */
+export const statIn = (root: string, path: string): Stats | null => {
+  const file = join(realpathSync(root), path)
+  return existsSync(file) && realpathSync(file) === file ? statSync(file) : null
+}
+
+/** Reads each file of the repository once, and none through a link. */
+export const readerOf = (root: string): ((path: string) => string | null) => {
+  const texts = new Map<string, string | null>()
+  return (path) => {
+    if (!texts.has(path))
+      texts.set(path, statIn(root, path)?.isFile() ? readFileSync(join(root, path), 'utf8').trimStart().replaceAll('\r\n', '\n') : null)
+    return texts.get(path) ?? null
+  }
+}
 
 /** For a synced command that was not found, in a repository without `install`. */
 export const missingInstallHint = (root: string): string[] => {
-  const [lockfile, install] = tools.find(([file]) => existsSync(join(root, file))) ?? []
+  const { lockfile, install } = plainCommandsOf(readerOf(root)) ?? {}
   if (lockfile === undefined) return []
   const next = ['yml', 'yaml'].some((ending) => existsSync(join(root, `.leasehold.${ending}`)))
     ? `Add "install: { run: ${install}, files: [${lockfile}] }" to .leasehold.yml`
@@ -28,9 +31,9 @@ export const missingInstallHint = (root: string): string[] => {
 
 /** Replaces the template's last examples, from `install` on. @returns null if the repository has no known lockfile */
 export const withStarter = (template: string, root: string): string | null => {
-  const found = tools.find(([lockfile]) => existsSync(join(root, lockfile)))
+  const found = plainCommandsOf(readerOf(root))
   if (found === undefined) return null
-  const [lockfile, install, test] = found
+  const { lockfile, install, test } = found
   return `${template.slice(0, template.indexOf('# install:'))}install: # Runs after a sync, if the command or one of the files has changed.
   run: ${install}
   files: [${lockfile}]

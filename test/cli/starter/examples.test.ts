@@ -4,11 +4,13 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { readRepoFile } from '../../../src/leasing/repo/file.ts'
+import { layered } from '../../../src/model/repo/defaults.ts'
+import { toApprove } from '../../../src/model/repo/trust.ts'
 import { sandbox } from '../run-cli.ts'
 
 const examples = join(import.meta.dirname, 'examples')
 
-const initialize = async (name) => {
+const checkOut = (name) => {
   const sections = readFileSync(join(examples, `${name}.txt`), 'utf8')
     .split(/^-- /m)
     .slice(1)
@@ -20,8 +22,15 @@ const initialize = async (name) => {
     mkdirSync(dirname(join(root, path)), { recursive: true })
     writeFileSync(join(root, path), content)
   }
+  return { box, root, files, expected }
+}
+
+const draft = ['init', '--repo', '--provider', 'docker']
+
+const initialize = async (name) => {
+  const { box, root, files, expected } = checkOut(name)
   const before = readdirSync(root)
-  const { out, err } = await box.run(['init', '--repo', '--provider', 'docker', '--json'])
+  const { out, err } = await box.run([...draft, '--json'])
   const added = readdirSync(root).filter((file) => !before.includes(file))
   const result = JSON.parse(out)
   const { defaults, jobs } = await readRepoFile(result.config)
@@ -29,7 +38,7 @@ const initialize = async (name) => {
   // Vitest sets TEST, which Rake takes for a file.
   const variables = { ...process.env, TEST: undefined, ...defaults.env, ...env }
   const runJob = () => spawnSync('sh', ['-ec', run], { cwd: root, env: variables, encoding: 'utf8' })
-  return { ...result, root, files, expected, added, err, runJob }
+  return { ...result, root, files, expected, added, err, runJob, defaults, jobs }
 }
 
 it.each(readdirSync(examples).map((file) => file.replace('.txt', '')))('init writes only the expected file for %s', async (name) => {
@@ -41,6 +50,12 @@ it.each(readdirSync(examples).map((file) => file.replace('.txt', '')))('init wri
 it.for([
   ['node-steps', 'npm --version'],
   ['node-workspace', 'npm --version'],
+  ['node-workspace-guess', 'npm --version'],
+  ['node-services', 'npm --version'],
+  ['python-django', 'python --version'],
+  ['go-services', 'go version'],
+  ['go-make', 'go version'],
+  ['php-composite', 'composer --version'],
   ['shell-steps', 'bash --version'],
   ['make', 'make --version'],
   ['python-pip', 'python -m pytest --version'],
@@ -63,4 +78,41 @@ it('prints the command, or writes a job that fails and says why', async () => {
   expect(await initialize('node-steps')).toMatchObject({ command: 'npm test', err: expect.stringContaining('test command: npm test\n') })
   const { command, runJob } = await initialize('no-command')
   expect([command, runJob()]).toMatchObject([null, { status: 1, stderr: expect.stringContaining('No test command is known') }])
+})
+
+it('ends with the verdict, and exits 0 for a partial draft too', async () => {
+  const partial = await checkOut('node-workspace-guess').box.run(draft)
+  expect([partial.status, partial.out.split('\n').at(-2)]).toEqual([
+    0,
+    'The draft is partial. It leaves out the tests in packages/forgotten (add the command to jobs.test.run).',
+  ])
+  const complete = await checkOut('node-services').box.run(draft)
+  expect(complete.out.split('\n').at(-2)).toBe('The draft is complete: no known tests are missing.')
+})
+
+it('warns only where the user must act, and keeps every note in JSON', async () => {
+  const quiet = await initialize('node-services')
+  expect(quiet).toMatchObject({ verdict: 'complete', missing: [], err: expect.not.stringContaining('warning') })
+  expect(quiet.notTranslated.join()).toMatch(/df -h.*Get-ChildItem.*lint, windows/)
+  expect((await initialize('php-composite')).err).toMatch(/warning: .*fonts-private.*\n.*warning: .*swoole/)
+  expect(await initialize('go-make')).toMatchObject({
+    verdict: 'partial',
+    missing: [{ tests: '"make test-cluster"', edit: 'add the command to jobs.test.run' }],
+  })
+})
+
+it('needs approval for the ports of the dev job, and none for the test job', async () => {
+  const { defaults, jobs } = await initialize('node-services')
+  const actionsOf = (job) => toApprove(layered(defaults, jobs.get(job)), 'box', 'docker').actions
+  expect([actionsOf('test'), actionsOf('dev')]).toEqual([[], [expect.stringContaining('ports (auto)')]])
+})
+
+it('copies nothing from the workflow in the plain form', async () => {
+  const { box, root } = checkOut('node-competing-jobs')
+  await box.run(['init', '--repo'])
+  const { defaults, jobs } = await readRepoFile(join(root, '.leasehold.yml'))
+  expect([defaults, [...jobs]]).toEqual([
+    { sync: true, install: { run: 'npx --yes pnpm@8 install --frozen-lockfile', files: ['pnpm-lock.yaml'] } },
+    [['test', { run: 'npx --yes pnpm@8 test' }]],
+  ])
 })

@@ -16,6 +16,7 @@ const patterns: [Kind, RegExp][] = [
   ['irrelevant', /^(cd|export|set|sleep|exit|true|fi|done|for|\[\[?|test(?= -))( |$)|^\w+=\S*$|^apt(-get)? (-\S+ )*update/],
   ['packages', /^apt(-get)? (-\S+ )*install /],
   ['install', /^(npm (ci|i|install)|(pnpm|yarn|bun|bundle|poetry|pdm|pipenv|composer) (i|install|sync)|uv sync|composer update)( |$)/],
+  ['install', /^((pnpm|yarn|bun) )?playwright install/],
   ['install', /^((uv )?pip3? install|go (mod download|install)|cargo (fetch|install)|mix deps\.get)( |$)|^(yarn|bundle)( +--\S+)*$/],
   [
     'publish',
@@ -37,7 +38,9 @@ const patterns: [Kind, RegExp][] = [
   ['test', task(String.raw`(?!-|db:|build)([\w:-]*[:_-])?(tests?|r?spec|cov|cover(age|alls)?|e2e|jest|vitest|mocha)([:_.-][\w:-]+)?`)],
   [
     'prepare',
-    task(String.raw`(db:|ecto\.|doctrine:|assets:)\S+|collectstatic|([\w-]+:)?(build|compile|generate|codegen|migrate|seed)(:\S+)?`),
+    task(
+      String.raw`(db:|ecto\.|doctrine:|assets:)\S+|collectstatic|([\w-]+:)?(pre|post)?(build|compile|generate|codegen|migrate|seed)(:\S+)?`,
+    ),
   ],
   [
     'prepare',
@@ -57,10 +60,15 @@ const split = (script: string, parts: RegExp): string[] => {
   )
 }
 
-/** Without variables, launchers such as `bundle exec`, and the `run` of a package manager. */
-export const bare = (command: string): string => command.replace(wrappers, '').replace(/^(npm|pnpm|yarn|composer) run(-script)? /, '$1 ')
+/** Without variables, launchers such as `bundle exec`, and the `run` of a package manager, unless that would turn a script into an install. */
+export const bare = (command: string): string =>
+  command.replace(wrappers, '').replace(/^(npm|pnpm|yarn|composer) run(-script)? (?!(ci|i|install)( |$))/, '$1 ')
 
-export const commandsOf = (script: string): string[] => split(script, /(?:>&|[^\n;&|()])+/g).map(bare)
+export const variablesBefore = (command: string): string[] => wrappers.exec(command)?.[0].match(/(?<![\w-])\w+=\S*/g) ?? []
+
+export const rawCommandsOf = (script: string): string[] => split(script, /(?:>&|[^\n;&|()])+/g)
+
+export const commandsOf = (script: string): string[] => rawCommandsOf(script).map(bare)
 
 export const kindOf = (script: string): Kind => {
   const found = commandsOf(script).map((command) => {
@@ -71,6 +79,26 @@ export const kindOf = (script: string): Kind => {
   if (/<<|\$\(/.test(script)) found.push('unknown')
   return kinds.find((kind) => found.includes(kind)) ?? 'irrelevant'
 }
+
+/** Unrecognized commands that are not copied, but run no tests either: utilities, static checks, builds and reports. */
+const withoutTests = [
+  /^(df|du|free|nproc|lscpu|uname|whoami|id|date|ps|env|tree|find|grep|sed|awk|cut|sort|head|tail|wc|tr|jq|diff|cmp|mv|rm|ln|chown|tar|zip|unzip|gzip|curl|wget|git|gh|kill|nc|cat|read|seq|break|false|source|\.|unset|shopt|ulimit|sysctl|systemctl|service|locale-gen|apt\S*|add-apt-repository|dpkg|gpg|lsb_release|brew|choco|rustup|corepack|gem|pipx?3?|venv|redis-cli|mongosh|sqlite3)( |$)/,
+  /^(tsc|vue-tsc|tsup|esbuild|rollup|webpack|vite|next|nuxi?t?|astro|biome|knip|rimraf|del|pyright|ty|bandit|pre-commit|brakeman|standardrb|pint|psalm|rector|php-cs-fixer|staticcheck|govulncheck|goveralls|coveralls|coverage|twine|sphinx-build|mkdocs|tsd|attw|publint|husky)( |$)/,
+  /^(docker(?!.* (run|exec|up .*--(exit-code|abort)\S*) )|docker run .*(-d|--detach) |go (build|mod|tool|fmt|list|get|env)|cargo (build|audit|deny)|(npm|pnpm|yarn|bun|bundle|poetry|uv|composer) (config|set|cache|store|ls|list|add|remove|require|link|pack|rebuild|dedupe|outdated|lock|check|python|venv|self|env|dump-?autoload|start)\b)/,
+  /^(\S*manage\.py|artisan|console) (?!\S*(test|dusk|behave))|^(mvnw?|gradlew?) .*(-x test|[sS]kip)/,
+  /^(\S+ ){0,2}\S*(lint|format|fmt|prettier|style|type-?check|check[:-]types|spell|licen[sc]e|audit|links?\b|docs?\b|clean|setup|install|prepare|wait|build|compile|generate|migrat|seed|serve|download|report|version|i18n|locale|translat)\S*( -\S+)*$/i,
+  /^([^a-zA-Z./$"']|[A-Z_]+$|\$?$|(case|esac|function)\b)/,
+]
+
+/** Whether one command runs tests, even if it also publishes. */
+export const runsTests = (command: string): boolean => {
+  const kind = kindOf(command)
+  return kind === 'test' || (kind === 'publish' && /^(make|mvnw?|gradlew?) (.* )?(tests?|verify|check)( |$)/.test(command))
+}
+
+/** Whether one command runs tests, or is unrecognized and so may. */
+export const mayRunTests = (command: string): boolean =>
+  runsTests(command) || (kindOf(command) === 'unknown' && !withoutTests.some((pattern) => pattern.test(command)))
 
 const hasState = /(^|[;&|])\s*((cd|pushd|export|unset|set|source|\.|if|for|while|until|case|trap|exit)\s|\w+=\S*\s*$)|[(){}]|[|&]\s*$/m
 
@@ -85,17 +113,6 @@ export const runnerNeed = (script: string): string | undefined =>
   /(?<![\w./:-])(sudo|docker(-compose)?|systemctl|nc|gh|xvfb-run|nextest|gotestsum|golangci-lint|(GITHUB|RUNNER)_\w+)(?![\w./-])/.exec(
     script,
   )?.[0]
-
-const clients = { 'postgresql-client': /\b(psql|createdb|pg_isready) /, 'default-mysql-client': /\bmysql(admin)? -/, cmake: /\bcmake / }
-
-export const clientsFor = (script: string): string[] => Object.entries(clients).flatMap(([name, use]) => (use.test(script) ? [name] : []))
-
-/** The official images are based on Debian, which has most of the runner's packages under the same names. */
-export const packagesIn = (script: string): string[] =>
-  commandsOf(script)
-    .flatMap((command) => /^apt.*? install ([^>]*)/.exec(command)?.[1]?.split(/\s+/) ?? [])
-    .filter((word) => /^[a-z]/.test(word))
-    .map((name) => name.replace(/^(postgresql-client)-\d+$/, '$1'))
 
 /** A script as one short line, without passwords. */
 export const summaryOf = (script: string): string =>

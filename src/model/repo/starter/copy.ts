@@ -2,7 +2,8 @@
 import { quote, shellWord } from '../../../lib/shell-variables.ts'
 import { maskText } from '../job-command.ts'
 import { runnerNeed } from './commands.ts'
-import { isLiteral } from './expressions.ts'
+import { isLiteral, isSkipped } from './expressions.ts'
+import { addsPackageSource } from './packages.ts'
 import { copyVariables, namesOutsideDatabase, outsideDatabases } from './variables.ts'
 import type { Step, Variables } from './workflow.ts'
 
@@ -17,8 +18,9 @@ export const obstacleTo = (step: Step, inherited: Variables, services: string[])
   const outside = outsideDatabases(usesDatabase.test(script) ? variables : step.env, services)
   const need = kind === 'packages' ? undefined : runnerNeed(script)
   if (kind === 'publish') return 'it may publish'
+  if (addsPackageSource(script)) return 'it adds a package source'
   if (namesOutsideDatabase(script, services) || (kind === 'prepare' && outside.length > 0)) return 'it may use a database outside the box'
-  if (step.condition === 'unmet' || (step.condition === 'unknown' && kind !== 'test')) return 'it has a condition'
+  if (isSkipped(step.condition) || (step.condition === 'unknown' && kind !== 'test')) return 'it has a condition'
   if (!isLiteral(script + folder)) return 'it has an expression'
   if (missing ?? need) return `it needs ${missing ?? need}`
   if (!/^(bash|sh|)$/.test(shell)) return `its shell is ${shell}`

@@ -6,6 +6,9 @@ export const mappingOf = (value: unknown): Mapping => (isMapping(value) ? (value
 export const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : [])
 export const textOf = (value: unknown): string => (typeof value === 'string' ? value : '')
 
+export const variablesIn = (value: unknown): Record<string, string> =>
+  Object.fromEntries(Object.entries(mappingOf(value)).map(([name, text]) => [name, textOf(text)]))
+
 export const latestOf = (versions: string[]): string | undefined =>
   versions.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true })).at(-1)
 
@@ -96,12 +99,22 @@ export const fillIn = (context: Mapping, text: string): string => {
   return fill(fill(text))
 }
 
+export const fillAll = (context: Mapping, value: unknown): unknown => {
+  if (typeof value === 'string') return fillIn(context, value)
+  if (Array.isArray(value)) return value.map((one) => fillAll(context, one))
+  return value && Object.fromEntries(Object.entries(mappingOf(value)).map(([key, one]) => [key, fillAll(context, one)]))
+}
+
 export const isLiteral = (text: string): boolean => !text.includes('${{')
 
-export type Condition = 'met' | 'unmet' | 'unknown'
+/** `other-system` is unmet because the step is for Windows or macOS. */
+export type Condition = 'met' | 'unmet' | 'other-system' | 'unknown'
+
+export const isSkipped = (condition: Condition): boolean => condition === 'unmet' || condition === 'other-system'
 
 export const conditionOf = (context: Mapping, expression: string): Condition => {
   const value = evaluate(context, expression.replaceAll(/\$\{\{|\}\}/g, ''))
   if (value === null) return 'unknown'
-  return isFalse(value) ? 'unmet' : 'met'
+  if (!isFalse(value)) return 'met'
+  return /runner\.os|matrix\.(os|platform)\b|windows|macos/i.test(expression) ? 'other-system' : 'unmet'
 }

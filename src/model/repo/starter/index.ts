@@ -1,23 +1,29 @@
 /**
  * Decides what `init --repo --provider docker` writes. The job is the project's own test command. One job of a GitHub workflow supplies
- * the services, variables and preparing steps, and everything else in that job is irrelevant to the tests, or listed.
+ * the services, variables, preparing steps and further tests. Everything else in that job is irrelevant to the tests, or gets a note.
  */
-import { runnerNeed } from './commands.ts'
+import { shellWord } from '../../../lib/shell-variables.ts'
+import { kindOf, runnerNeed } from './commands.ts'
+import { isSkipped } from './expressions.ts'
 import { languages } from './languages/index.ts'
-import type { Files, Language } from './languages/language.ts'
+import type { Files, Language, Tooling } from './languages/language.ts'
 import { node } from './languages/node.ts'
-import { callsGit, chooseProject, entryOf, fileNeedingGit, imageOf, otherProjects } from './project.ts'
+import { reachedScripts } from './languages/scripts.ts'
+import { action, missing, type Note, remark } from './notes.ts'
+import { otherJobs, otherProjects, otherSuites } from './omissions.ts'
+import { callsGit, chooseProject, entryOf, fileNeedingGit, imageOf, type Project } from './project.ts'
 import { translateServices } from './services.ts'
 import { translateSteps } from './steps.ts'
-import { chooseJob, type Job, noJob, readTestJobs, testsOf, unclearJobs } from './workflow.ts'
+import { isMode } from './variables.ts'
+import { chooseJob, type Job, noJob, readJobs, type Repository, sourceOf, testsOf } from './workflow.ts'
 
 export interface Starter {
   /** The keys of `.leasehold.yml`, each with where its value came from. The source of a fixed value is empty. */
-  choices: { key: string; value: unknown; source: string }[]
-  /** The command that runs the tests; null if none is known. */
+  choices: { key: string; value: unknown; source: string; comment?: string }[]
+  /** The commands that run the tests; null if none is known. */
   command: string | null
-  /** What was not translated, starting with tests that the job may leave out. */
-  gaps: string[]
+  /** What was not translated. */
+  notes: Note[]
 }
 
 const failsWhenRepeated = /\b(createdb |mkdir (?!-p)|create (database|user|role|table|schema|extension) (?!if not)|(psql|mysql) .*(-f |<))/i
@@ -27,75 +33,101 @@ const testsOnlyOthers = (job: Job, language: Language): boolean => {
   return testsOf(job).length > 0 && testsOf(job).every(({ script }) => isForeign(script))
 }
 
-const otherJobs = (jobs: Job[]): string[] =>
-  Array.from(
-    Map.groupBy(
-      jobs.map(({ source }) => source.split(', job ')),
-      ([file]) => file,
-    ),
-    ([file, names]) => `other test jobs in ${file}: ${names.map(([, name]) => name).join(', ')}`,
-  )
+const startsServices = /docker[ -]compose\b.* up\b|docker run .*(-d|--detach)\b|systemctl (re)?start|\bservice \S+ (re)?start/
 
-const serviceHints = ({ paths }: Files, job: Job, services: string[]): string[] => {
+const serviceHints = ({ paths }: Files, job: Job, services: string[]): Note[] => {
   const composeFiles = paths.filter((path) => /^([^/]+\/){0,2}(docker-)?compose[\w.-]*\.ya?ml$/.test(path))
-  const hints: string[] = []
-  if (job.source === noJob.source) hints.push('no main test job was found in a GitHub workflow, so add any services yourself')
-  if (job.steps.some(({ script }) => /docker|systemctl|\bservice /.test(script)))
-    hints.push('the workflow may start services in its own steps; add those under services')
+  const hasJob = job.file !== noJob.file
+  const commands = job.steps.filter(({ condition }) => !isSkipped(condition)).flatMap(({ calls }) => calls.map(({ command }) => command))
+  const hints: Note[] = []
+  if (!hasJob) hints.push(remark('no main test job was found in a GitHub workflow, so add any services yourself'))
+  if (commands.some((command) => startsServices.test(command)))
+    hints.push(missing('the services that the workflow starts in its own steps', 'add them under services'))
+  // A workflow that tests without these services shows that the tests need none of them.
+  const note = hasJob ? remark : action
   if (services.length === 0 && composeFiles.length > 0)
-    hints.push(`the services of ${composeFiles.slice(0, 3).join(', ')}; add those that the tests need under services`)
+    hints.push(note(`the services of ${composeFiles.slice(0, 3).join(', ')}; add those that the tests need under services`))
   return hints
 }
 
-export const planStarter = (files: Files, workflows: ReadonlyMap<string, unknown>): Starter => {
-  const jobs = readTestJobs(workflows)
-  const project = chooseProject(files, jobs)
+/** The job for the project's `dev` script, unless that script may publish. */
+const devJobOf = ({ folder, files, language }: Project, toolings: Tooling[], prefix: string[]): { job?: object; notes: Note[] } => {
+  const command = toolings.find(({ dev }) => dev)?.dev
+  if (command === undefined) return { notes: [] }
+  const called = reachedScripts(files.read, command).join('\n')
+  const lacksNode = language !== node && toolings.length === 1 && node.commands.test(called)
+  const need = lacksNode ? 'Node.js' : runnerNeed(called)
+  if (kindOf(called) === 'publish') return { notes: [remark(`"${command}", because it may publish`)] }
+  const run = [...prefix, ...(folder ? [`cd ${shellWord(folder)}`] : []), command].join('\n')
+  const notes = need ? [action(`the dev script needs ${need}, which the box lacks; edit jobs.dev.run`)] : []
+  return { job: { run, watch: true, ports: 'auto' }, notes }
+}
+
+export const planStarter = (repository: Repository): Starter => {
+  const { files } = repository
+  const jobs = readJobs(repository)
+  const testJobs = jobs.filter(({ purpose }) => purpose === 'tests')
+  const project = chooseProject(files, testJobs)
   const { language } = project
-  const chosen = chooseJob(jobs.filter((one) => !testsOnlyOthers(one, language)))
-  const { services, job, gaps: serviceGaps } = translateServices(chosen)
+  const chosen = chooseJob(testJobs.filter((one) => !testsOnlyOthers(one, language)))
+  const { services, job, notes: serviceNotes } = translateServices(chosen)
   const names = Object.keys(services)
-  const image = imageOf(files, project, job)
+  const { notes: imageNotes, ...image } = imageOf(files, project, job)
   const hasApt = !/^composer:|alpine/.test(image.value)
-  const workflow = { scripts: job.steps.filter(({ condition }) => condition !== 'unmet').map(({ script }) => script), inputs: job.inputs }
-  const tooling = language.tooling(project.files, workflow)
+  const context = {
+    scripts: job.steps.filter(({ condition }) => !isSkipped(condition)).map(({ script }) => script),
+    inputs: job.inputs,
+    image: image.value,
+    serviceImages: Object.values(services).map((service) => service.image),
+  }
+  const tooling = language.tooling(project.files, context)
   // An application in another language may need Node.js for its assets.
-  const assets = hasApt && language !== node && project.files.read('package.json') !== null ? [node.tooling(project.files, workflow)] : []
-  const toolings = [tooling, ...assets.filter(({ replacedBy }) => workflow.scripts.some((script) => replacedBy?.test(script)))]
+  const assets = hasApt && language !== node && project.files.read('package.json') !== null ? [node.tooling(project.files, context)] : []
+  const toolings = [tooling, ...assets.filter(({ replacedBy }) => context.scripts.some((script) => replacedBy?.test(script)))]
   const entry = entryOf(project, tooling, job)
   const steps = translateSteps({ files, project, toolings, entry, job, services: names, hasApt })
-  const { run, command } = steps
+  const { run, command, coverage } = steps
+  const dev = devJobOf(project, toolings, steps.prefix)
 
   const need = runnerNeed(entry.script)
-  const gaps = [
-    ...(command === null ? ['no test command was found, so the job fails until you set jobs.test.run'] : []),
-    ...otherJobs(jobs.filter((one) => one !== chosen)),
-    ...unclearJobs(workflows, chosen, jobs),
-    ...otherProjects(files, project, tooling),
-    ...steps.omitted,
-    ...entry.omitted,
-    ...(job.variant.length > 0 ? [`the combinations of the workflow's matrix other than ${job.variant.join(', ')}`] : []),
-    ...(need ? [`the test script needs ${need}, which the box lacks`] : []),
-    ...serviceGaps,
-    ...steps.gaps,
-    ...job.gaps,
-    ...(tooling.gap ? [tooling.gap] : []),
+  const notes = [
+    ...(command === null ? [missing('all tests, because no test command was found', 'set jobs.test.run')] : []),
+    ...steps.notes,
+    ...otherJobs(jobs, chosen, coverage),
+    ...otherProjects(files, project, tooling, coverage),
+    ...otherSuites(files, project, entry, job, coverage),
+    ...entry.notes,
+    ...(need ? [action(`the test script needs ${need}, which the box lacks; edit jobs.test.run`)] : []),
+    ...imageNotes,
+    ...serviceNotes,
+    ...job.notes,
+    ...dev.notes,
     ...serviceHints(files, job, names),
   ]
 
   const install = { run: steps.install.run, files: steps.install.files.filter((file) => files.paths.includes(file)) }
-  const env = { ...tooling.env, ...steps.env }
-  const gitSource = callsGit.test(install.run + run) ? job.source : fileNeedingGit(project.files)
-  const source = chosen === noJob ? 'a default' : job.source
+  const variables = Object.entries({ ...tooling.env, ...steps.env })
+  const env = Object.fromEntries(variables.filter(([name, value]) => !isMode(name, value)))
+  // Without CI, some test runners wait for changes in a terminal.
+  const testEnv = { CI: 'true', ...Object.fromEntries(variables.filter(([name, value]) => isMode(name, value))) }
+  const source = chosen === noJob ? 'a default' : sourceOf(job)
+  const gitSource = callsGit.test(install.run + run) ? source : fileNeedingGit(project.files)
   const isRepeatable = !failsWhenRepeated.test(run)
+  const entrySource = command === entry.command ? entry.source : `${entry.source} and ${source}`
+  const sharing = 'Both jobs share the database and any other service, so tests can change or erase the data of the dev job.'
   const choices = [
-    { key: 'reuse', value: isRepeatable, source: isRepeatable ? '' : `${job.source}, whose steps need a new box` },
+    { key: 'reuse', value: isRepeatable, source: isRepeatable ? '' : `${source}, whose steps need a new box` },
     { key: 'sync', value: gitSource ? 'git' : true, source: gitSource ? `${gitSource}, which uses git` : '' },
     { key: 'image', ...image },
     ...(install.run ? [{ key: 'install', value: install, source: install.files.join(', ') || source }] : []),
     ...(names.length > 0 ? [{ key: 'services', value: services, source }] : []),
     ...(Object.keys(env).length > 0 ? [{ key: 'env', value: env, source }] : []),
-    // Without CI, some test runners wait for changes in a terminal.
-    { key: 'jobs', value: { test: { env: { CI: env['CI'] ?? 'true' }, run } }, source: entry.command === null ? source : entry.source },
+    {
+      key: 'jobs',
+      value: { test: { env: testEnv, run }, ...(dev.job && { dev: dev.job }) },
+      source: entry.command === null ? source : entrySource,
+      ...(dev.job && names.length > 0 && { comment: sharing }),
+    },
   ]
-  return { choices, command, gaps: [...new Set(gaps)] }
+  return { choices, command, notes: [...new Map(notes.map((note) => [note.text, note])).values()] }
 }

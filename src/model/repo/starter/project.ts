@@ -1,11 +1,14 @@
 /** Finds a repository's main project, with its image and its own command for the tests. */
-import { runnerNeed, summaryOf } from './commands.ts'
+import { callsOf } from './calls.ts'
+import { runnerNeed } from './commands.ts'
+import { isWithin, pathsOf, testCalls } from './coverage.ts'
 import { latestOf } from './expressions.ts'
 import { languages, otherLanguage } from './languages/index.ts'
-import type { Files, Language, Tooling } from './languages/language.ts'
+import { type Files, type Language, pathIn, type Suite, type Tooling } from './languages/language.ts'
 import { node } from './languages/node.ts'
 import { makeTargets, testScript } from './languages/scripts.ts'
-import { type Job, testsOf } from './workflow.ts'
+import { action, missing, type Note } from './notes.ts'
+import { type Job, sourceOf, testsOf } from './workflow.ts'
 
 export interface Project {
   language: Language
@@ -14,8 +17,6 @@ export interface Project {
   /** Relative to the folder. */
   files: Files
 }
-
-export const pathIn = (folder: string, path: string): string => (folder === '' ? path : `${folder}/${path}`)
 
 const projectsIn = ({ read, paths }: Files, folder: string): Project[] => {
   const prefix = pathIn(folder, '')
@@ -43,69 +44,74 @@ export const chooseProject = (files: Files, jobs: Job[]): Project => {
   return projects.toSorted((a, b) => weightOf(b) - weightOf(a))[0] ?? { language: otherLanguage, folder: '', files }
 }
 
-/** Names the tests of other languages, and of nested projects that the main project's command may not reach. */
-export const otherProjects = (files: Files, main: Project, { covers }: Tooling): string[] => {
-  const paths = files.paths.filter((path) => !/(^|\/)_*(fixtures?|testdata)_*\//.test(path))
-  return languages.flatMap((language) => {
-    const tests = paths.filter((path) => language.testFiles.test(path))
-    const manifests = paths.filter((path) => language.manifests.includes(path.replace(/.*\//, '')))
-    const folders = [...new Set(manifests.map((path) => path.replace(/\/?[^/]*$/, '')))]
-    if (language !== main.language) {
-      if (tests.length > 0) return [`the ${language.name} tests, such as ${tests[0]}; add a job with an image for them`]
-      return folders.includes('') ? [`any ${language.name} tests, for ${manifests.find((path) => !path.includes('/'))}`] : []
-    }
-    const left = folders.filter(
-      (folder) => folder !== main.folder && !covers?.(folder) && tests.some((path) => path.startsWith(pathIn(folder, ''))),
-    )
-    const more = left.length > 10 ? ` and ${left.length - 10} more` : ''
-    return left.length > 0
-      ? [`the tests of the projects in ${left.slice(0, 10).join(', ')}${more}, unless the job's command reaches them`]
-      : []
-  })
-}
-
 export interface Entry {
   /** Null if the project has no command of its own. */
   command: string | null
   source: string
   /** The scripts that the command calls. */
   script: string
-  /** The programs whose `test` task is missing or unfit. */
-  rejected: string[]
-  omitted: string[]
+  others: Suite[]
+  notes: Note[]
 }
 
-/** The manifest's script, else `make test` if the workflow runs it and a box can, else the language's usual command. */
-export const entryOf = ({ language, files }: Project, { test, script = '', omitted = [] }: Tooling, job: Job): Entry => {
+/** Names a test file outside the paths that a make target passes to its runner. */
+const beyondTarget = ({ language, files }: Project, target: string, usual: string): Note[] => {
+  const calls = testCalls(callsOf(files, '', `make ${target}`))
+  const named = calls.map((call) => pathsOf(call).filter((path) => files.paths.some((one) => isWithin(path, one))))
+  if (named.length === 0 || named.some((paths) => paths.length === 0)) return []
+  const left = files.paths.find((file) => language.testFiles.test(file) && !named.flat().some((path) => isWithin(path, file)))
+  return left ? [missing(`the tests that "make ${target}" does not name, such as ${left}`, `add "${usual}" to jobs.test.run`)] : []
+}
+
+/**
+ * The manifest's script, else the Makefile's `test` or `test-unit`, else the language's usual command. A target is used if a box can run
+ * it, and either the workflow does too, or it only wraps `go test` and the workflow has no other way.
+ */
+export const entryOf = (project: Project, { test, script = '', others = [], notes = [] }: Tooling, job: Job): Entry => {
+  const { language, files } = project
   const targets = makeTargets(files.read('Makefile'))
-  const make = testScript(targets, 'Makefile')
-  const isWanted = test === null || (!language.lacksMake && testsOf(job).some((step) => step.script === 'make test'))
-  const beyondMake = test === null ? [] : [`any tests that "${summaryOf(test)}" finds and "make test" leaves out`]
+  const tests = testsOf(job).filter(({ folder }) => folder === project.folder)
+  const isRun = (name: string): boolean => tests.some((step) => step.script === `make ${name}`)
+  const names = ['test', 'test-unit']
+  const target = names.find(isRun) ?? names.find((name) => targets.has(name)) ?? 'test'
+  const make = testScript(targets, 'Makefile', 'make', target)
+  const wrapsGo = tests.length === 0 && callsOf(files, '', `make ${target}`).every(({ command }) => /^(go|echo|export) /.test(command))
+  const isWanted = test === null || (!language.lacksMake && (isRun(target) || wrapsGo))
+  const common = { others: [...others, ...make.others], notes: [...notes, ...make.notes] }
   if (!script && make.script && isWanted && !runnerNeed(make.script))
     return {
-      command: 'make test',
+      ...common,
+      command: `make ${target}`,
       source: 'Makefile',
       script: make.script,
-      rejected: [],
-      omitted: [...omitted, ...make.omitted, ...beyondMake],
+      notes: [...common.notes, ...(test === null ? [] : beyondTarget(project, target, test))],
     }
-  const need = runnerNeed(make.script)
   return {
+    ...common,
     command: test,
     source: script ? `the test script of ${language.manifests[0]}` : `the usual test command for ${language.name}`,
     script,
-    rejected: script ? [] : ['npm', 'pnpm', 'yarn', 'composer', ...(targets.has('test') ? ['make'] : [])],
-    omitted: [
-      ...omitted,
-      ...(make.script ? [`"make test", which ${need ? `needs ${need}` : 'may run other tests'}`] : []),
-      ...make.omitted,
-    ],
+    others: [...common.others, ...(make.script ? [{ command: `make ${target}` }] : [])],
   }
 }
 
-export const imageOf = (root: Files, { language, files }: Project, job: Job): { value: string; source: string } => {
+/** These images have no language, so a job in one gets it from a set-up action. */
+const bareSystem = /^(docker\.io\/)?(library\/)?(ubuntu|debian|buildpack-deps|alpine|fedora|centos|rockylinux|almalinux)(:|$)/
+
+export const imageOf = (root: Files, { language, files }: Project, job: Job): { value: string; source: string; notes: Note[] } => {
   const { pins, tool, input, supported } = language
-  if (job.container && !(input in job.inputs)) return { value: job.container, source: job.source }
+  const { container, inputs } = job
+  const setUp = [input, `${input}-file`].find((name) => name in inputs)
+  if (container && !(setUp && bareSystem.test(container))) {
+    const lost = setUp
+      ? [
+          action(
+            `the workflow sets ${setUp} to ${inputs[setUp]} inside its container; if ${container} lacks that version, add it to install.run`,
+          ),
+        ]
+      : []
+    return { value: container, source: sourceOf(job), notes: lost }
+  }
   const read = (path: string): string => files.read(path) ?? root.read(path) ?? ''
   const inFile = ([source, pattern]: [string, RegExp]) => ({ source, version: pattern.exec(read(source))?.[1] })
   const inTools = new RegExp(`^(?:${tool})[ ="']+(?:[a-z]+-)?(\\d+(?:\\.\\d+)*)`, 'm')
@@ -113,15 +119,27 @@ export const imageOf = (root: Files, { language, files }: Project, job: Job): { 
   const stated = [
     ...pins.map(inFile),
     ...['.tool-versions', 'mise.toml', '.mise.toml'].map((file) => inFile([file, inTools])),
-    { source: job.source, version: /^[v~^]?(\d+(?:\.\d+)*)/.exec(job.inputs[input]?.replace(/^(\^\d+).*/, '$1') ?? '')?.[1] },
+    { source: sourceOf(job), version: /^[v~^]?(\d+(?:\.\d+)*)/.exec(job.inputs[input]?.replace(/^(\^\d+).*/, '$1') ?? '')?.[1] },
     ...(root.paths.includes(versionFile) ? [inFile([versionFile, /^(?:go |v)?(\d+(?:\.\d+)?)/m])] : []),
     inFile(['Dockerfile', new RegExp(`^FROM +(?:--\\S+ +)?(?:\\S+/)?(?:${tool}):(\\d+(?:\\.\\d+)*)`, 'im')]),
     ...supported.map(([source, pattern]) => ({
       source,
       version: latestOf(Array.from(read(source).matchAll(pattern), ([, one = '']) => one)),
     })),
+    ...(language.allowedVersion ? [language.allowedVersion(files)] : []),
   ].find(({ version }) => version !== undefined)
-  return { value: language.image(stated?.version, files), source: stated?.source ?? 'a default, because the repository pins no version' }
+  const value = language.image(stated?.version, files)
+  return {
+    value,
+    source: stated?.source ?? 'a default, because the repository pins no version',
+    notes: container
+      ? [
+          action(
+            `the workflow's container ${container} has no ${language.name}, so ${value} replaces it; check the names of any system packages`,
+          ),
+        ]
+      : [],
+  }
 }
 
 const buildFiles =

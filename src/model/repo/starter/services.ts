@@ -1,9 +1,10 @@
 /** Translates a workflow job's services, and points the job at their names and ports in a box. */
 import { mostServices, type Services } from '../../provision/services.ts'
 import { shellWords } from '../../prune/compose/shell-words.ts'
-import { isLiteral, listOf, type Mapping, mappingOf, textOf } from './expressions.ts'
+import { isLiteral, listOf, type Mapping, mappingOf, textOf, variablesIn } from './expressions.ts'
+import { action, edits, missing, type Note, remark } from './notes.ts'
 import { outsideDatabases } from './variables.ts'
-import { type Job, type Step, type Variables, variablesIn } from './workflow.ts'
+import type { Job, Step, Variables } from './workflow.ts'
 
 /** For a service that publishes several ports, or none. */
 const usualPorts = [
@@ -40,25 +41,29 @@ const readService = (name: string, service: Mapping) => {
   const words = shellWords(textOf(service['options']).trim())
   const options = words?.flatMap((word) => /^(--[\w-]+)=(.*)/s.exec(word)?.slice(1) ?? [word]) ?? []
   const check = options.find((_, at) => options[at - 1] === '--health-cmd') ?? ''
+  const assignments = options.filter((_, at) => /^(-e|--env)$/.test(options[at - 1] ?? ''))
+  const assigned = assignments.flatMap((word) => (word.includes('=') ? [word.split(/=(.*)/s, 2)] : []))
+  const env: Variables = { ...Object.fromEntries(assigned), ...variablesIn(service['env']) }
   const dropped = [
+    ...assignments.filter((word) => !word.includes('=')).map((word) => `the variable ${word}`),
     ...Object.keys(service).filter((key) => !['image', 'ports', 'env', 'options'].includes(key)),
     ...(textOf(service['env']) ? ['env'] : []),
     ...(words === null || !options.every(isLiteral) ? ['options'] : []),
-    ...options.flatMap((word) => /^(--(?!health)[\w-]+|-\w)/.exec(word)?.[0] ?? []),
+    ...options.flatMap((word) => /^(--(?!health|env$)[\w-]+|-(?!e$)\w)/.exec(word)?.[0] ?? []),
   ]
-  return { name, image, ports, main, ready: isLiteral(check) ? check : '', env: variablesIn(service['env']), dropped }
+  return { name, image, ports, main, ready: isLiteral(check) ? check : '', env, dropped }
 }
 
 const hostPlaces = /(?<=@|@tcp\(|:\/\/|(?:host|hostname|server|addr)[= ]["']?|-h ?)[\w-]+(?![\w.-]|[^\s/]*@)|(?<==)[\w-]+(?=:\d+$)/gi
 const portPlaces = /(?<=(?:localhost|127\.0\.0\.1)[: ]|port\w*[= ]["']?|-p ?)\d+/gi
 
 /** @returns also the job with every changed name and port replaced */
-export const translateServices = (job: Job): { services: Services; job: Job; gaps: string[] } => {
+export const translateServices = (job: Job): { services: Services; job: Job; notes: Note[] } => {
   const given = Object.entries(job.services)
     .map(([name, service]) => readService(name, typeof service === 'string' ? { image: service } : mappingOf(service)))
     .filter(({ image }) => image !== '')
   const services: Services = {}
-  const gaps: string[] = []
+  const notes: Note[] = []
   const moved = new Map<string, string>()
   const rename = (text: string): string =>
     text.replaceAll(hostPlaces, (host) => (Object.hasOwn(job.services, host) ? nameInBox(host) : host))
@@ -71,18 +76,22 @@ export const translateServices = (job: Job): { services: Services; job: Job; gap
     const portVariable = portVariables.find(([pattern]) => pattern.test(image))?.[1]
     const port = isShared && portVariable ? main.published : main.own
     const others = Object.values(services)
-    const note = (text: string): void => void gaps.push(`the service ${name} ${text}`)
-    if (!isLiteral(image)) note('was left out, because its image is not a literal')
-    else if (Number.isNaN(port)) note('was left out, because its port is unknown')
+    const leaveOut = (reason: string, edit = edits.service): void =>
+      void notes.push(missing(`the service ${name}, because ${reason}`, edit))
+    if (!isLiteral(image)) leaveOut('its image is not a literal')
+    else if (Number.isNaN(port)) leaveOut('its port is unknown')
     else if (others.some((one) => one.port === port))
-      note(`was left out, because another one listens on port ${port}; give it another port with args`)
-    else if (others.length === mostServices) note(`was left out, because a box can have only ${mostServices}`)
+      leaveOut(`another one listens on port ${port}`, `${edits.service}, with args for another port`)
+    else if (others.length === mostServices) leaveOut(`a box can have only ${mostServices}`, 'add a job with its own services')
     else {
       const outside = outsideDatabases(env, Object.keys(job.services))
       const variables: Variables = portVariable && port !== main.own ? { [portVariable]: String(port) } : {}
       for (const [key, value] of Object.entries(rewrite(env, rename))) {
-        if (!isLiteral(value)) gaps.push(`the variable ${key} of the service ${name} is not a literal; set it under its env`)
-        else if (outside.includes(key)) gaps.push(`the variable ${key} of the service ${name} may name a database outside the box`)
+        if (!isLiteral(value)) notes.push(action(`the variable ${key} of the service ${name} is not a literal; set it under its env`))
+        else if (outside.includes(key))
+          notes.push(
+            action(`the variable ${key} of the service ${name} may name a database outside the box; check it, and set it under its env`),
+          )
         else variables[key] = value
       }
       services[nameInBox(name)] = {
@@ -93,12 +102,14 @@ export const translateServices = (job: Job): { services: Services; job: Job; gap
       }
       for (const { published, own } of ports.filter((one) => one.own && one.published !== one.own && one.published !== port)) {
         moved.set(String(published), String(own))
-        note(`listens on port ${own}, not ${published}; change any file that has the old port`)
+        notes.push(action(`the service ${name} listens on port ${own}, not ${published}; change any file that has the old port`))
       }
-      if (nameInBox(name) !== name) note(`is named ${nameInBox(name)} in the box; change any file that has the old host name`)
-      if (dropped.length > 0) note(`also had: ${dropped.join(', ')}`)
+      if (nameInBox(name) !== name)
+        notes.push(action(`the service ${name} is named ${nameInBox(name)} in the box; change any file that has the old host name`))
+      const note = dropped.every((one) => /^--(name|shm-size|tmpfs|mount|restart|memory|cpus|ulimit)$/.test(one)) ? remark : action
+      if (dropped.length > 0) notes.push(note(`the service ${name} also had: ${dropped.join(', ')}`))
     }
   }
   const steps = job.steps.map((step): Step => ({ ...step, script: redirect(step.script), env: rewrite(step.env, redirect) }))
-  return { services, gaps, job: { ...job, steps, env: rewrite(job.env, redirect) } }
+  return { services, notes, job: { ...job, steps, env: rewrite(job.env, redirect) } }
 }

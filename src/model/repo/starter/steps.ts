@@ -1,14 +1,19 @@
 /** Sorts a workflow job's steps into the install, the test job and the list of omissions. */
 import { shellWord } from '../../../lib/shell-variables.ts'
 import type { Install } from '../defaults.ts'
-import { bare, clientsFor, commandsOf, kindOf, packagesIn, summaryOf } from './commands.ts'
+import { callsOf, resolvePath } from './calls.ts'
+import { bare, commandsOf, kindOf, runnerNeed, runsTests, summaryOf } from './commands.ts'
 import { inFolder, obstacleTo, scriptOf, usesDatabase } from './copy.ts'
+import { type Coverage, coversCalls, testCalls } from './coverage.ts'
+import { isSkipped } from './expressions.ts'
 import { languages } from './languages/index.ts'
-import type { Files, Tooling } from './languages/language.ts'
+import { type Files, pathIn, type Tooling } from './languages/language.ts'
 import { node } from './languages/node.ts'
-import { callsPublishing } from './languages/scripts.ts'
-import { type Entry, pathIn, type Project } from './project.ts'
-import { copyVariables, outsideDatabases } from './variables.ts'
+import { isUnfit, reachedScripts } from './languages/scripts.ts'
+import { action, edits, missing, type Note, remark } from './notes.ts'
+import { addsPackageSource, clientsFor, installsFromAddedSources, installsPackages, needsOtherSource, packagesIn } from './packages.ts'
+import type { Entry, Project } from './project.ts'
+import { copyVariables, isServiceSetting, namesOutsideDatabase, outsideDatabases } from './variables.ts'
 import { type Job, type Step, testsOf, type Variables } from './workflow.ts'
 
 interface Plan {
@@ -29,8 +34,10 @@ interface Translated {
   /** The part of `run` that runs the tests; null if none is known. */
   command: string | null
   env: Variables
-  omitted: string[]
-  gaps: string[]
+  /** The lines with which every job must start. */
+  prefix: string[]
+  coverage: Coverage
+  notes: Note[]
 }
 
 const noCommand = `echo 'No test command is known. Set jobs.test.run in .leasehold.yml.' >&2\nfalse`
@@ -38,33 +45,49 @@ const noCommand = `echo 'No test command is known. Set jobs.test.run in .leaseho
 /** Only root can write to the image's global folder. */
 const userPrefix = '[ "$(id -u)" = 0 ] || export npm_config_prefix="$HOME/.local" PATH="$HOME/.local/bin:$PATH"'
 
-/** Without the options that select no further tests. */
-const essence = (command: string): string =>
-  bare(command).replaceAll(/ (--|-v+|-q|-B|--verbose|--batch-mode|--workspace|--all|--locked|--?cover\S*)(?= |$)/g, '')
+const coverageOf = ({ files, project, toolings, entry }: Plan, added: Step[]): Coverage => ({
+  calls: testCalls([...callsOf(files, project.folder, entry.command ?? ''), ...added.flatMap(({ calls }) => calls)]),
+  roots: (toolings[0]?.roots ?? []).map((root) => resolvePath(project.folder, root)),
+})
 
-const isEntry = (step: Step, { entry, project }: Plan): boolean =>
-  step.folder === project.folder &&
-  !/^\w+=/.test(step.script) &&
-  (entry.command?.split('\n') ?? []).some((line) => essence(line) === essence(step.script))
+/** A Makefile can enable further tests in ways that its recipes do not show, so only the entry's own target counts. */
+const isEntry = (step: Step, plan: Plan): boolean => {
+  if (step.kind !== 'test' || plan.entry.command === null) return false
+  if (/\bmake /.test(step.script)) return step.folder === plan.project.folder && step.script === plan.entry.command
+  return coversCalls(coverageOf(plan, []), step.calls)
+}
 
 const installsWith = (pattern: RegExp | undefined, step: Step): boolean => commandsOf(step.script).some((command) => pattern?.test(command))
 
-const obstacleIn = ({ files, project, toolings, job, services, hasApt }: Plan, step: Step): string | null => {
+const obstacleIn = ({ files, project, toolings, entry, job, services, hasApt }: Plan, step: Step): string | null => {
   const obstacle = obstacleTo(step, job.env, services)
   if (obstacle !== null) return obstacle
   const read = (path: string): string | null => files.read(pathIn(step.folder, path))
-  if (step.kind !== 'install' && callsPublishing(read, step.script)) return 'it may publish'
+  const reached = step.kind === 'install' ? [] : reachedScripts(read, step.script)
+  if (reached.some((script) => kindOf(script) === 'publish')) return 'it may publish'
+  if (reached.some((script) => namesOutsideDatabase(script, services))) return 'it may use a database outside the box'
+  if (step.kind === 'test' && reached.some(isUnfit)) return 'its script seems to watch, ignore failures or run a shard'
+  const called = step.calls.map(({ command }) => command).join('\n')
+  const need = step.kind === 'test' ? runnerNeed(called) : undefined
+  if (need) return `it needs ${need}`
   if (!hasApt && (step.kind === 'packages' || clientsFor(step.script).length > 0)) return "it needs Debian's packages"
+  const fromAddedSources = installsFromAddedSources(job.steps.filter(({ condition }) => !isSkipped(condition)))
+  if (fromAddedSources.includes(step) || needsOtherSource(step.script)) return "its packages may come from a source other than Debian's"
   const available = [project.language, ...(toolings.length > 1 ? [node] : [])]
   const foreign = languages.find((one) => !available.includes(one) && one.commands.test(step.script))
-  return foreign && step.kind === 'prepare' ? `it needs ${foreign.name}` : null
+  return foreign && (step.kind === 'prepare' || (step.kind === 'test' && entry.command !== null)) ? `it needs ${foreign.name}` : null
 }
 
 const installOf = (plan: Plan, steps: Step[], write: (step: Step) => string): Translated['install'] => {
   const { project, toolings, hasApt } = plan
   const installs = steps.filter(({ kind }) => kind === 'install')
   const scripts = [...steps.map(({ script }) => script), plan.entry.script].join('\n')
-  const packages = new Set([...packagesIn(scripts), ...clientsFor(scripts), ...(toolings.length > 1 ? ['npm'] : [])])
+  const packages = new Set([
+    ...(toolings[0]?.packages ?? []),
+    ...packagesIn(scripts),
+    ...clientsFor(scripts),
+    ...(toolings.length > 1 ? ['npm'] : []),
+  ])
   const isReplaced = ({ replacedBy }: Tooling): boolean =>
     installs.some((step) => step.folder === project.folder && !/\bcd /.test(step.script) && installsWith(replacedBy, step))
   const lines = [
@@ -81,61 +104,107 @@ const installOf = (plan: Plan, steps: Step[], write: (step: Step) => string): Tr
   return { run: [...new Set(lines)].filter(Boolean).join('\n'), files: [...new Set(files)] }
 }
 
-export const translateSteps = (plan: Plan): Translated => {
+interface Tests {
+  /** The step whose variables the entry gets. */
+  main: Step | undefined
+  /** The test steps that the job runs besides the entry. */
+  added: Step[]
+}
+
+const hasVariablesOf = (step: Step, other: Step | undefined, services: string[]): boolean =>
+  Object.entries(copyVariables(step.env, services).env).every(([name, value]) => other?.env[name] === value)
+
+/** The workflow's own test steps are added if the job takes its services, or the entry is missing or a guess. */
+const chooseTests = (plan: Plan): Tests => {
   const { project, toolings, entry, job, services } = plan
   const tests = testsOf(job)
-  // A test script that was rejected as the entry must not come back through the workflow.
-  const isRejected = (step: Step): boolean =>
-    step.folder === project.folder &&
-    entry.rejected.some((manager) => commandsOf(step.script).some((command) => `${command} `.startsWith(`${manager} test `)))
-  const copiedTests = entry.command === null ? tests.filter((step) => obstacleIn(plan, step) === null && !isRejected(step)) : []
-  // The step that the job stands for. If none is recognized as the tests, the last unknown one with variables probably is.
+  // If no step is recognized as the tests, the last unknown one with variables probably runs them.
   const main =
-    copiedTests.at(-1) ??
     tests.find((step) => isEntry(step, plan)) ??
     tests.find(({ script }) => project.language.commands.test(script)) ??
     tests[0] ??
-    job.steps.findLast(({ kind, env, condition }) => kind === 'unknown' && condition !== 'unmet' && Object.keys(env).length > 0)
-  const variables = { ...job.env, ...(copiedTests.length > 1 ? {} : main?.env) }
-  const { env, gaps } = copyVariables(variables, services)
+    job.steps.findLast(({ kind, env, condition }) => kind === 'unknown' && !isSkipped(condition) && Object.keys(env).length > 0)
+  if (entry.command !== null && services.length === 0 && !toolings[0]?.isGuess) return { main, added: [] }
+  const added = tests.filter((step) => obstacleIn(plan, step) === null && !(isEntry(step, plan) && hasVariablesOf(step, main, services)))
+  return { main: entry.command === null ? (added[0] ?? main) : main, added }
+}
+
+/** A variable of only one test step could make another skip its tests, so it stays with its step unless it is about a service. */
+const sharedVariables = (job: Job, steps: Step[]): Variables => {
+  const entries = steps.toReversed().flatMap(({ env }) => Object.entries(env))
+  const shared = entries.filter(([name, value]) => isServiceSetting(name, value) || steps.every(({ env }) => env[name] === value))
+  return { ...job.env, ...Object.fromEntries(shared) }
+}
+
+/** @param place whether the step comes before the job's last test */
+const noteOn = (plan: Plan, step: Step, { main, added }: Tests, place: 'before' | 'after'): Note[] => {
+  const { script, kind, folder, condition, calls } = step
+  const hasOwnVariables = !hasVariablesOf(step, main, plan.services)
+  const isRepeat = isEntry(step, plan) && !isSkipped(condition)
+  const isLiteralRepeat = isRepeat && !hasOwnVariables && plan.entry.command?.split('\n').map(bare).includes(bare(script))
+  if (kind === 'irrelevant' || isLiteralRepeat) return []
+  const obstacle = obstacleIn(plan, step)
+  // Only its variables tell such a step from the job's command.
+  const names = isRepeat ? ` with ${Object.keys(step.env).join(', ')}` : ''
+  const summary = `"${summaryOf(script)}"${names}${folder && ` in ${folder}`}${obstacle ? `, because ${obstacle}` : ''}`
+  const other = remark(`the workflow's step ${summary}`)
+  if (condition === 'other-system' || (/^(pwsh|powershell|cmd)/.test(step.shell) && kind !== 'test')) return [other]
+  const hasTests = kind === 'test' || calls.some(({ command }) => runsTests(command))
+  const isCovered = coversCalls(coverageOf(plan, added), calls)
+  // With services, a step that was excluded may enable tests that the same runner otherwise skips.
+  const mayDiffer = kind === 'test' && !isSkipped(condition) && (hasOwnVariables || (plan.services.length > 0 && !isRepeat))
+  if (hasTests && testCalls(calls).length > 0 && (!isCovered || mayDiffer)) return [missing(`the workflow's step ${summary}`, edits.run)]
+  if (isSkipped(condition)) return [other]
+  if (addsPackageSource(script) || installsPackages(script))
+    return [action(`the workflow's step ${summary}; add the packages that the tests need to install.run, with their source`)]
+  if (kind === 'unknown' && !isCovered) return [missing(`any tests of the unrecognized step ${summary}`, edits.run)]
+  const isNeeded = place === 'before' && kind === 'prepare' && !/GITHUB_(OUTPUT|STEP_SUMMARY)/.test(script)
+  return [isNeeded ? action(`the workflow's step ${summary}; if the tests need it, add it to jobs.test.run`) : other]
+}
+
+export const translateSteps = (plan: Plan): Translated => {
+  const { project, toolings, entry, job, services } = plan
+  const tests = chooseTests(plan)
+  const { main, added } = tests
+  const testSteps = [...(main ? [main] : []), ...added]
+  const variables = sharedVariables(job, testSteps)
+  const { env, notes } = copyVariables(variables, services)
   const isWanted = (step: Step): boolean => {
     if (step.kind === 'install') return toolings.some((one) => installsWith(one.replacedBy, step) || installsWith(one.accepts, step))
-    return step.kind === 'prepare' || step.kind === 'packages' || copiedTests.includes(step)
+    return step.kind === 'prepare' || step.kind === 'packages' || added.includes(step)
   }
-  const reached = main ? job.steps.slice(0, job.steps.indexOf(main) + 1) : job.steps
+  const reached = main ? job.steps.slice(0, job.steps.findLastIndex((step) => testSteps.includes(step)) + 1) : job.steps
   const copied = reached.filter((step) => isWanted(step) && obstacleIn(plan, step) === null)
-  const write = (step: Step): string => {
-    const own = Object.entries(copyVariables({ ...job.env, ...step.env }, services).env)
-    return scriptOf(step, Object.fromEntries(own.filter(([name, value]) => env[name] !== value)))
+  const ownVariables = (step: Step | undefined): Variables => {
+    const own = Object.entries(copyVariables({ ...job.env, ...step?.env }, services).env)
+    return Object.fromEntries(own.filter(([name, value]) => env[name] !== value))
   }
+  const write = (step: Step): string => scriptOf(step, ownVariables(step))
 
-  const omitted: string[] = []
   for (const step of job.steps) {
-    const hasTests = commandsOf(step.script).some((command) => kindOf(command) === 'test')
-    const isCovered = isEntry(step, plan) && (step === main || JSON.stringify(step.env) === JSON.stringify(main?.env))
-    const obstacle = obstacleIn(plan, step)
-    // Only its variables tell such a step from the job's command.
-    const names = isEntry(step, plan) ? Object.keys(step.env).join(', ') : ''
-    const summary = `${summaryOf(step.script)}${names && ` (with ${names})`}${step.folder && ` (in ${step.folder})`}${obstacle ? ` (${obstacle})` : ''}`
-    if (copied.includes(step)) gaps.push(...copyVariables(step.env, services).gaps)
-    else if (isCovered || step.kind === 'irrelevant') continue
-    else if (hasTests) omitted.push(`the workflow also tests with: ${summary}`)
-    else gaps.push(`the workflow also runs: ${summary}`)
+    if (copied.includes(step) || step === main) notes.push(...copyVariables(step.env, services).notes)
+    if (!copied.includes(step)) notes.push(...noteOn(plan, step, tests, reached.includes(step) ? 'before' : 'after'))
   }
 
   const install = installOf(plan, copied, write)
   const prefix = /npm (i|install) (-g|--global)/.test(install.run) ? [userPrefix] : []
   const inJob = copied.filter(({ kind }) => kind === 'prepare' || kind === 'test')
   const skipsDatabase = inJob.some(({ script }) => usesDatabase.test(script)) || outsideDatabases(variables, services).length > 0
-  const own = [project.folder && `cd ${shellWord(project.folder)}`, skipsDatabase ? '' : toolings[0]?.prepareDatabase, entry.command]
-  const command = entry.command ?? (copiedTests.map(({ script }) => script).join('\n') || null)
-  const run = [...prefix, ...inJob.map(write), ...(entry.command === null ? [] : own)].filter(Boolean).join('\n')
+  const own = [skipsDatabase ? '' : toolings[0]?.prepareDatabase, entry.command].filter(Boolean).join('\n')
+  const before = inJob.filter((step) => step.kind === 'prepare' && (!main || job.steps.indexOf(step) < job.steps.indexOf(main)))
+  // As the last command, the entry needs no subshell, and so can take the job's arguments.
+  const lastEntry = [project.folder && `cd ${shellWord(project.folder)}`, own]
+  const entryLines = added.length === 0 ? lastEntry : [inFolder(project.folder, own, ownVariables(main))]
+  const after = inJob.filter((step) => !before.includes(step))
+  const lines = [...prefix, ...before.map(write), ...(entry.command === null ? [] : entryLines), ...after.map(write)]
+  const command = [entry.command, ...added.map(({ script }) => script)].filter(Boolean).join('\n') || null
   return {
     install: { ...install, run: [...prefix, install.run].join('\n') },
-    run: command === null ? noCommand : run,
+    run: command === null ? noCommand : lines.filter(Boolean).join('\n'),
     command,
     env,
-    omitted,
-    gaps,
+    prefix,
+    coverage: coverageOf(plan, added),
+    notes,
   }
 }

@@ -1,6 +1,30 @@
 /** Reads the jobs of GitHub workflows, and ranks those that run tests. */
+import { actionNotes, type Actions, type InlinedStep, inlineSteps, mayRunTestAction, serviceOfAction } from './actions.ts'
+import { type Call, callsOf } from './calls.ts'
 import { independentParts, type Kind, kindOf } from './commands.ts'
-import { chooseFromMatrix, type Condition, conditionOf, fillIn, isLiteral, listOf, type Mapping, mappingOf, textOf } from './expressions.ts'
+import { testCalls } from './coverage.ts'
+import {
+  chooseFromMatrix,
+  type Condition,
+  conditionOf,
+  fillAll,
+  isLiteral,
+  isSkipped,
+  listOf,
+  type Mapping,
+  mappingOf,
+  textOf,
+  variablesIn,
+} from './expressions.ts'
+import type { Files } from './languages/language.ts'
+import { action, edits, missing, type Note, remark } from './notes.ts'
+
+export interface Repository {
+  files: Files
+  /** By file, parsed with every scalar as a string. */
+  workflows: ReadonlyMap<string, unknown>
+  actions: Actions
+}
 
 export type Variables = Record<string, string>
 
@@ -8,6 +32,8 @@ export type Variables = Record<string, string>
 export interface Step {
   script: string
   kind: Kind
+  /** The programs that it runs, directly or through the project's scripts. */
+  calls: Call[]
   /** Empty for the root. */
   folder: string
   shell: string
@@ -17,8 +43,10 @@ export interface Step {
 }
 
 export interface Job {
-  /** The file and the job's name. */
-  source: string
+  file: string
+  name: string
+  /** `tests` if its steps, services or names suggest any. */
+  purpose: 'tests' | 'other'
   runsOn: string
   /** The image in which the job runs, or empty. */
   container: string
@@ -28,50 +56,22 @@ export interface Job {
   steps: Step[]
   /** The inputs of all its actions, such as `node-version`. */
   inputs: Variables
-  /** The matrix values that were chosen, other than versions and systems. */
-  variant: string[]
-  /** Its keys and actions that have no translation. */
-  gaps: string[]
+  /** Whether an action or another repository's workflow may run tests for it. */
+  delegatesTests: boolean
+  /** Its keys, actions and matrix values that have no translation. */
+  notes: Note[]
 }
+
+export const sourceOf = ({ file, name }: Job): string => `${file}, job ${name}`
 
 /** These keys are translated, or matter only to GitHub. */
 const jobKeys =
   /^(name|runs-on|if|permissions|concurrency|timeout-minutes|continue-on-error|outputs|needs|strategy|defaults|env|container|services|steps|uses)$/
 const stepKeys = /^(name|id|if|run|uses|with|env|shell|working-directory|continue-on-error|timeout-minutes)$/
-const irrelevantActions = /^(?!\.).*(\bcache|upload-artifact|codecov|coveralls|harden-runner)/
-const setupActions =
-  /^[^.].*(\/checkout|toolchain|setup-(node|python|go|java|gradle|ruby|beam|php|uv|bun)|install-poetry|composer-install)$|^pnpm\//
-const setupInputs = /version|cache|token|^(toolchain|distribution|persist-credentials|fetch-depth|check-latest|allow-prereleases|coverage)$/
 
 const keysBeyond = (known: RegExp, mapping: unknown): string[] => Object.keys(mappingOf(mapping)).filter((key) => !known.test(key))
 
-export const variablesIn = (value: unknown): Variables =>
-  Object.fromEntries(Object.entries(mappingOf(value)).map(([name, text]) => [name, textOf(text)]))
-
-const filled = (context: Mapping, value: unknown): unknown => {
-  if (typeof value === 'string') return fillIn(context, value)
-  if (Array.isArray(value)) return value.map((one) => filled(context, one))
-  return value && Object.fromEntries(Object.entries(mappingOf(value)).map(([key, one]) => [key, filled(context, one)]))
-}
-
-/** Some workflows start these two with an action. Neither needs any variable. */
-const serviceOfAction = (step: Mapping): Mapping | undefined => {
-  const name = /^[^./]+\/.*(redis|mongodb)/.exec(textOf(step['uses']))?.[1]
-  if (name === undefined) return undefined
-  const version = textOf(mappingOf(step['with'])[`${name}-version`]).replace(/\.x$/, '') || 'latest'
-  return { [name]: `${name === 'redis' ? name : 'mongo'}:${version}` }
-}
-
-const actionGaps = (step: Mapping): string[] => {
-  const action = textOf(step['uses']).replace(/@.*/, '')
-  if (action === '' || irrelevantActions.test(action)) return []
-  if (/postgres|mysql|mariadb|elasticsearch/.test(action)) return [`the database of the action ${action}; add it under services`]
-  if (!setupActions.test(action) && !serviceOfAction(step)) return [`the workflow also uses the action ${action}`]
-  const inputs = [...keysBeyond(setupInputs, step['with']), ...Object.keys(mappingOf(step['env']))]
-  return inputs.length === 0 ? [] : [`the action ${action} also had: ${inputs.join(', ')}`]
-}
-
-const keyGaps = (workflow: Mapping, job: Mapping, steps: Mapping[]): string[] => {
+const keyNotes = (workflow: Mapping, job: Mapping, steps: Mapping[]): Note[] => {
   const keys = new Set([
     ...keysBeyond(jobKeys, job),
     ...keysBeyond(/^(image|env)$/, job['container']).map((key) => `container.${key}`),
@@ -81,88 +81,121 @@ const keyGaps = (workflow: Mapping, job: Mapping, steps: Mapping[]): string[] =>
   const computed = ['services', 'env', 'matrix', 'strategy', 'container', 'image'].filter((key) =>
     owners.some((one) => !isLiteral(textOf(one[key]))),
   )
+  const called = textOf(job['uses']).replace(/@.*/, '')
   return [
-    ...('uses' in job
-      ? [`the services and steps of the workflow ${textOf(job['uses']).replace(/@.*/, '')}; add those that the tests need`]
-      : []),
-    ...(keys.size > 0 ? [`the workflow's job also had: ${[...keys].join(', ')}`] : []),
-    ...computed.map((key) => `the workflow computes its ${key} with an expression`),
+    ...(called ? [missing(`the services and steps of the workflow ${called}`, 'add those that the tests need')] : []),
+    ...(keys.size > 0 ? [remark(`the workflow's job also had: ${[...keys].join(', ')}`)] : []),
+    ...computed.map((key) => {
+      if (key === 'services') return missing('the services that the workflow computes with an expression', 'add them under services')
+      return /matrix|strategy/.test(key)
+        ? remark(`the workflow computes its ${key} with an expression`)
+        : action(`the workflow computes its ${key} with an expression; set the value in the file`)
+    }),
   ]
 }
 
-const readStep = (context: Mapping, step: Mapping): Step[] => {
+/** Other values of an axis select other tests if its name says so, or a test command or folder depends on it. */
+const matrixNotes = (matrix: Mapping, given: Mapping): Note[] => {
+  const variant = Object.entries(matrix).filter(([, value]) => value && !/^([\d.x]+|stable|false|lts.*|ubuntu.*)$/.test(textOf(value)))
+  if (variant.length === 0) return []
+  const { include, ...axes } = mappingOf(mappingOf(given['strategy'])['matrix'])
+  const steps = [mappingOf(given['defaults'])['run'], ...listOf(given['steps'])].map(mappingOf)
+  const commands = steps.map((step) => textOf(step['run'])).filter((run) => kindOf(textOf(fillAll({ matrix }, run))) === 'test')
+  const uses = [...commands, ...steps.map((step) => textOf(step['working-directory']))].join('\n')
+  const selectsTests = variant.some(([name, value]) => {
+    const values = new Set([...listOf(axes[name]), ...listOf(include).flatMap((one) => mappingOf(one)[name] ?? [])])
+    const isSetting = /postg|pgsql|mysql|sqlite|^(py|3\.)/.test(textOf(value))
+    return values.size > 1 && !isSetting && (/suite|test|group/i.test(name) || uses.includes(`matrix.${name}`))
+  })
+  const chosen = variant.map(([name, value]) => `${name}=${textOf(value) || '...'}`)
+  const others = `the combinations of the workflow's matrix other than ${chosen.join(', ')}`
+  return [selectsTests ? missing(others, edits.run) : remark(others)]
+}
+
+/** A script's name may mislead: `npm run ci` can run the tests, and `npm run test:types` none. */
+const kindWith = (script: string, calls: Call[]): Kind => {
+  const named = kindOf(script)
+  const called = kindOf(calls.map(({ command }) => command).join('\n'))
+  if (named === 'test' && testCalls(calls).length === 0) return 'unknown'
+  const isPlainCall = !/<<|\$\(/.test(script)
+  return named === 'unknown' && isPlainCall && (called === 'test' || called === 'prepare') ? called : named
+}
+
+const conditionIn = ({ conditions }: InlinedStep): Condition => {
+  const results = conditions.map(({ context, expression }) => conditionOf(context, expression))
+  return results.find(isSkipped) ?? results.find((one) => one === 'unknown') ?? 'met'
+}
+
+const readStep = (files: Files, step: Mapping, condition: Condition): Step[] => {
   const script = textOf(step['run'])
     .trim()
     .replaceAll(/ +--(shard|partition)[= ](\$\{\{.*?\}\}|[^\s;&|)])+/g, '')
     // Rails can prepare the database and run the tests in one command.
     .replace(/^(.*\b(?:rails|rake))((?: db:\S+)+) (?=(?:test|spec)\b)/m, '$1$2\n$1 ')
   const shell = textOf(step['shell'])
-  return (/^(bash|sh|)$/.test(shell) ? independentParts(script) : [script]).filter(Boolean).map((part) => ({
-    script: part,
-    kind: kindOf(part),
-    folder: textOf(step['working-directory']).replaceAll(/^(\.|\$\{\{ *github.workspace *\}\})(\/|$)|\/$/g, ''),
-    shell,
-    env: variablesIn(step['env']),
-    condition: conditionOf(context, textOf(step['if'] ?? 'true') || 'false'),
-    mayFail: step['continue-on-error'] === 'true',
-  }))
+  const folder = textOf(step['working-directory']).replaceAll(/^(\.|\$\{\{ *github.workspace *\}\})(\/|$)|\/$/g, '')
+  return (/^(bash|sh|)$/.test(shell) ? independentParts(script) : [script]).filter(Boolean).map((part) => {
+    const calls = callsOf(files, folder, part)
+    const env = variablesIn(step['env'])
+    return {
+      script: part,
+      kind: kindWith(part, calls),
+      calls,
+      folder,
+      shell,
+      env,
+      condition,
+      mayFail: step['continue-on-error'] === 'true',
+    }
+  })
 }
 
-const readJob = (source: string, workflow: Mapping, given: Mapping): Job => {
+const readJob = ({ files, workflows, actions }: Repository, file: string, name: string, given: Mapping): Job => {
+  const workflow = mappingOf(workflows.get(file))
   const env = { ...variablesIn(workflow['env']), ...variablesIn(mappingOf(given['container'])['env']), ...variablesIn(given['env']) }
   const allowsPrereleases = listOf(given['steps']).some((step) => mappingOf(mappingOf(step)['with'])['allow-prereleases'] === 'true')
   const matrix = chooseFromMatrix(mappingOf(mappingOf(given['strategy'])['matrix']), allowsPrereleases ? 'maybe-unreleased' : 'released')
   const context = { env, matrix, runner: { os: 'Linux' } }
-  const job = mappingOf(filled(context, given))
+  const job = mappingOf(fillAll(context, given))
   const container = textOf(mappingOf(job['container'])['image'] ?? job['container'])
   const defaultsOf = (owner: Mapping): Mapping => mappingOf(mappingOf(owner['defaults'])['run'])
   const defaults = { shell: container ? 'sh' : '', ...defaultsOf(workflow), ...defaultsOf(job) }
-  const all = listOf(job['steps']).map(mappingOf)
-  const active = all.filter((step) => conditionOf(context, textOf(step['if'] ?? 'true') || 'false') !== 'unmet')
-  const steps = all.flatMap((step) => readStep(context, { ...defaults, ...step }))
+  const all = inlineSteps(actions, context, listOf(job['steps']).map(mappingOf))
+  const active = all.filter((one) => !isSkipped(conditionIn(one))).map(({ step }) => step)
+  const steps = all.flatMap((one) => readStep(files, { ...defaults, ...one.step }, conditionIn(one)))
+  const services = Object.assign({}, mappingOf(job['services']), ...active.map(serviceOfAction)) as Mapping
+  const labels = [name, ...[given, ...listOf(given['steps'])].map(mappingOf).flatMap((part) => [part['name'], part['uses']].map(textOf))]
+  const isNamedSo = /(?<![a-z])(test|specs?\b|e2e|integration|\/ci\.ya?ml)/i.test(labels.join(' '))
+  const callsWorkflow = 'uses' in given && /\/(tests?|ci|build)\./.test(file)
+  const mayTest = isNamedSo || callsWorkflow || Object.keys(services).length > 0 || steps.some(({ kind }) => kind === 'test')
   return {
-    source,
+    file,
+    name,
+    purpose: mayTest ? 'tests' : 'other',
     runsOn: JSON.stringify(job['runs-on'] ?? ''),
     container: isLiteral(container) ? container : '',
-    services: Object.assign({}, mappingOf(job['services']), ...active.map(serviceOfAction)) as Mapping,
-    env: variablesIn(filled(context, env)),
+    services,
+    env: variablesIn(fillAll(context, env)),
     steps,
     inputs: Object.assign({}, ...active.map((step) => variablesIn(step['with']))) as Variables,
-    variant: Object.entries(matrix)
-      .filter(([, value]) => value && !/^([\d.x]+|stable|false|lts.*|ubuntu.*)$/.test(textOf(value)))
-      .map(([name, value]) => `${name}=${textOf(value) || '...'}`),
-    gaps: [...keyGaps(workflow, job, active), ...active.flatMap(actionGaps)],
+    // The repository's own reusable workflows are read like any other.
+    delegatesTests: /^[^.]/.test(textOf(job['uses'])) || active.some(mayRunTestAction),
+    notes: [...keyNotes(workflow, job, active), ...active.flatMap(actionNotes), ...matrixNotes(matrix, given)],
   }
 }
 
-export const noJob: Job = readJob('', {}, {})
+export const noJob: Job = readJob({ files: { read: () => null, paths: [] }, workflows: new Map(), actions: new Map() }, '', '', {})
 
-export const testsOf = (job: Job): Step[] => job.steps.filter(({ kind, condition }) => kind === 'test' && condition !== 'unmet')
+export const testsOf = (job: Job): Step[] => job.steps.filter(({ kind, condition }) => kind === 'test' && !isSkipped(condition))
 
-const hasServices = (job: Job): boolean => Object.keys(job.services).length > 0
+export const hasServices = (job: Job): boolean => Object.keys(job.services).length > 0
 
-/** The jobs that may run tests, by their steps, services or name. @param workflows parsed with every scalar as a string, by file */
-export const readTestJobs = (workflows: ReadonlyMap<string, unknown>): Job[] =>
-  [...workflows].flatMap(([file, workflow]) =>
-    Object.entries(mappingOf(mappingOf(workflow)['jobs'])).flatMap(([name, given]) => {
-      const job = readJob(`${file}, job ${name}`, mappingOf(workflow), mappingOf(given))
-      const parts = [given, ...listOf(mappingOf(given)['steps'])].map(mappingOf)
-      const labels = [name, ...parts.flatMap((part) => [part['name'], part['uses']].map(textOf))]
-      const isNamedSo = /(?<![a-z])(test|specs?\b|e2e|integration|\/ci\.ya?ml)/i.test(labels.join(' '))
-      const callsWorkflow = 'uses' in mappingOf(given) && /\/(tests?|ci|build)\./.test(file)
-      return isNamedSo || callsWorkflow || hasServices(job) || job.steps.some(({ kind }) => kind === 'test') ? [job] : []
-    }),
+export const runsElsewhere = (job: Job): boolean => /windows|macos/i.test(job.runsOn)
+
+export const readJobs = (repository: Repository): Job[] =>
+  [...repository.workflows].flatMap(([file, workflow]) =>
+    Object.entries(mappingOf(mappingOf(workflow)['jobs'])).map(([name, given]) => readJob(repository, file, name, mappingOf(given))),
   )
-
-/** The other jobs of the chosen job's workflow that run an unrecognized command, which may be a test. */
-export const unclearJobs = (workflows: ReadonlyMap<string, unknown>, chosen: Job, testJobs: Job[]): string[] => {
-  const [file = ''] = chosen.source.split(', job ')
-  const workflow = mappingOf(workflows.get(file))
-  return Object.entries(mappingOf(workflow['jobs']))
-    .map(([name, given]) => readJob(`${file}, job ${name}`, workflow, mappingOf(given)))
-    .filter(({ source, steps }) => steps.some(({ kind }) => kind === 'unknown') && !testJobs.some((one) => one.source === source))
-    .map(({ source }) => `any tests in ${source}`)
-}
 
 const sideJob =
   /e2e|playwright|cypress|browser|system|bench|soak|fuzz|migrat|release|publish|deploy|nightly|lint|\bdocs?\b|link|msrv|minim|min.version|lowest|miri|wasm/i
@@ -170,12 +203,12 @@ const sideJob =
 const scoreOf = (job: Job): number =>
   (testsOf(job).length > 0 ? 4 : 0) +
   (hasServices(job) ? 5 : 0) +
-  (/, job .*(test|spec)/i.test(job.source) ? 1 : 0) +
-  (/\/(tests?|ci)\.ya?ml/.test(job.source) ? 0.25 : 0) +
+  (/test|spec/i.test(job.name) ? 1 : 0) +
+  (/\/(tests?|ci)\.ya?ml/.test(job.file) ? 0.25 : 0) +
   (testsOf(job).some(({ script }) => /\s(test|rspec)$/.test(script)) ? 0.75 : 0) +
   (/postg/.test(JSON.stringify(job.services)) ? 0.5 : 0) -
-  (sideJob.test(job.source.replaceAll(/lint\S*test|test\S*lint/g, '')) ? 6 : 0)
+  (sideJob.test(sourceOf(job).replaceAll(/lint\S*test|test\S*lint/g, '')) ? 6 : 0)
 
 /** Prefers a job with services. */
 export const chooseJob = (jobs: Job[]): Job =>
-  jobs.filter((job) => scoreOf(job) >= 1 && !/windows|macos/i.test(job.runsOn)).toSorted((a, b) => scoreOf(b) - scoreOf(a))[0] ?? noJob
+  jobs.filter((job) => scoreOf(job) >= 1 && !runsElsewhere(job)).toSorted((a, b) => scoreOf(b) - scoreOf(a))[0] ?? noJob

@@ -1,8 +1,9 @@
 /** The known languages. */
+import { action } from '../notes.ts'
 import { type Files, type Language, type Tooling, wholeFile } from './language.ts'
 import { node } from './node.ts'
+import { php } from './php.ts'
 import { python } from './python.ts'
-import { manifestScripts, testScript } from './scripts.ts'
 
 const rubyTooling = ({ read, paths }: Files): Tooling => {
   const has = (pattern: RegExp): boolean => paths.some((path) => pattern.test(path))
@@ -22,10 +23,14 @@ const rubyTooling = ({ read, paths }: Files): Tooling => {
     files: ['Gemfile', 'Gemfile.lock'],
     ...(isRails && { prepareDatabase: 'bin/rails db:test:prepare' }),
     test: suites.join('\n') || null,
-    omitted: [
-      ...(hasTests && hasSpecs && suites.length === 1 ? ['the tests in test/'] : []),
-      ...(isRails && has(/^test\/system\/.*\.rb$/) ? ['the tests in test/system, which need a browser'] : []),
-      ...(has(/^features\/.*\.feature$/) ? ['the Cucumber tests in features/'] : []),
+    others: [
+      ...(hasTests && hasSpecs && suites.length === 1 ? [{ tests: 'the tests in test/', command: 'bundle exec rake test' }] : []),
+      ...(isRails && has(/^test\/system\/.*\.rb$/)
+        ? [{ tests: 'the browser tests in test/system', command: 'bin/rails test:system', runBy: /test[:/](system|all)/ }]
+        : []),
+      ...(has(/^features\/.*\.feature$/)
+        ? [{ tests: 'the Cucumber tests in features/', command: 'bundle exec cucumber', runBy: /cucumber/ }]
+        : []),
     ],
   }
 }
@@ -35,7 +40,9 @@ const goTooling = ({ read, paths }: Files): Tooling => {
   const constraints = paths
     .filter((path) => path.endsWith('_test.go'))
     .map((path) => /^\/\/(?:go:| \+)build (.*)/m.exec(read(path) ?? '')?.[1])
-  const tags = new Set(constraints.join(' ').match(/(?<![!\w.])(?!go1|linux|unix|darwin|windows|\w+bsd|amd64|arm64|cgo|ignore)[a-z]\w*/g))
+  const tags = new Set(
+    constraints.join(' ').match(/(?<![!\w.])(?!go1|linux|unix|darwin|windows|\w+bsd|amd64|arm64|cgo|race|ignore)[a-z]\w*/g),
+  )
   return {
     install: 'go mod download',
     replacedBy: /^go mod download/,
@@ -43,7 +50,11 @@ const goTooling = ({ read, paths }: Files): Tooling => {
     files: ['go.mod', 'go.sum', 'go.work'],
     test: `go test ${modules.map((folder) => `${folder}/...`).join(' ') || './...'}`,
     covers: (folder) => modules.includes(`./${folder}`),
-    omitted: tags.size > 0 ? [`the tests behind the build tags ${[...tags].join(', ')}`] : [],
+    others: [...tags].map((tag) => ({
+      tests: `the tests behind the build tag ${tag}`,
+      command: `go test -tags ${tag} ./...`,
+      runBy: new RegExp(`-tags.*\\b${tag}\\b`),
+    })),
   }
 }
 
@@ -59,29 +70,17 @@ const rustTooling = ({ read }: Files): Tooling => {
   }
 }
 
-const phpTooling = ({ read, paths }: Files): Tooling => {
-  const manifest = read('composer.json') ?? ''
-  const { script, omitted } = testScript(manifestScripts(manifest), 'composer.json')
-  const runner = manifest.includes('"pestphp/pest"') ? 'pest' : 'phpunit'
-  const usual = paths.some((path) => /^phpunit\..*xml/.test(path)) ? `vendor/bin/${runner}` : null
-  return {
-    install: 'composer install',
-    replacedBy: /^composer (install|update)/,
-    files: ['composer.json', 'composer.lock'],
-    test: script ? 'composer test' : usual,
-    script,
-    omitted,
-    gap: "the image has the latest PHP and few extensions, because PHP's own images lack Composer; name one that has what you need",
-  }
-}
-
 const gradleTooling = ({ read, paths }: Files): Tooling => ({
   install: './gradlew testClasses',
   files: ['gradlew', 'build.gradle', 'build.gradle.kts'],
   test: './gradlew test',
-  omitted: paths
+  others: paths
     .filter((path) => /\.gradle(\.kts)?$/.test(path) && /(register|task |creat).*\b(Test|JvmTestSuite)\b/.test(read(path) ?? ''))
-    .map((path) => `the further test tasks of ${path}`),
+    .map((path) => ({
+      tests: `the further test tasks of ${path}`,
+      command: './gradlew check',
+      runBy: /^gradlew.* (check|build|\w+Test)\b/m,
+    })),
 })
 
 const javaTooling = (files: Files): Tooling => {
@@ -142,6 +141,7 @@ export const languages: Language[] = [
     manifests: ['Cargo.toml'],
     commands: /\bcargo /,
     testFiles: /\.rs$/,
+    testMark: /#\[(\w+::)?test\b/,
     tool: 'rust',
     pins: [
       ['rust-toolchain.toml', /channel *= *"(\d[\d.]*)/],
@@ -152,18 +152,7 @@ export const languages: Language[] = [
     image: (version = '1') => `rust:${version}`,
     tooling: rustTooling,
   },
-  {
-    name: 'PHP',
-    manifests: ['composer.json'],
-    commands: /(?<![\w.-])(php|phpunit|pest|composer)( |$)/m,
-    testFiles: /Test\.php$|\.phpt$/,
-    tool: 'composer',
-    pins: [],
-    input: 'composer-version',
-    supported: [],
-    image: (version = '2') => `composer:${version}`,
-    tooling: phpTooling,
-  },
+  php,
   {
     name: 'Java',
     manifests: ['pom.xml', 'gradlew'],
@@ -211,6 +200,10 @@ export const otherLanguage: Language = {
     install: '',
     files: [],
     test: null,
-    gap: 'the root has no manifest of a known language, such as package.json, so check the image and the job, and add any install yourself',
+    notes: [
+      action(
+        'the root has no manifest of a known language, such as package.json, so check the image and the job, and add any install yourself',
+      ),
+    ],
   }),
 }

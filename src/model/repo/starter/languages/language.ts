@@ -1,4 +1,5 @@
 /** How a language states its version, installs its dependencies in its official image, and runs its tests. */
+import type { Note } from '../notes.ts'
 
 export interface Files {
   /** The text of a file; null if there is none. */
@@ -7,7 +8,20 @@ export interface Files {
   paths: readonly string[]
 }
 
+export const pathIn = (folder: string, path: string): string => (folder === '' ? path : `${folder}/${path}`)
+
+/** A further command of the project that may run tests. */
+export interface Suite {
+  command: string
+  /** Describes its tests, if the command does not. */
+  tests?: string
+  /** Matches any other command that runs them. */
+  runBy?: RegExp
+}
+
 export interface Tooling {
+  /** The Debian packages that `setup` and `install` need. */
+  packages?: string[]
   /** Installs the package manager. */
   setup?: string
   install: string
@@ -27,10 +41,24 @@ export interface Tooling {
   script?: string
   /** Whether `test` also runs the tests of the project in this folder. */
   covers?: (folder: string) => boolean
+  /** `test` calls whichever packages of a workspace have a test script, which may not be the main tests. */
+  isGuess?: boolean
+  /** The only folders in which `test` looks. */
+  roots?: string[]
+  /** Starts the development server. */
+  dev?: string
   env?: Record<string, string>
-  /** Tests that `test` leaves out. */
-  omitted?: string[]
-  gap?: string
+  others?: Suite[]
+  notes?: Note[]
+}
+
+export interface Context {
+  /** The scripts of the workflow's job. */
+  scripts: string[]
+  /** The inputs of its actions. */
+  inputs: Record<string, string>
+  image: string
+  serviceImages: string[]
 }
 
 export interface Language {
@@ -40,6 +68,8 @@ export interface Language {
   commands: RegExp
   /** Matches the path of a file that may have tests. */
   testFiles: RegExp
+  /** Matches the text of such a file if it has tests, where the path does not tell. */
+  testMark?: RegExp
   /** Its names in `.tool-versions`, `mise.toml` and a Dockerfile, as a pattern. */
   tool: string
   /** Files that pin a version. */
@@ -48,11 +78,12 @@ export interface Language {
   input: string
   /** Files that list supported versions, with a global pattern. The latest match is used. */
   supported: [string, RegExp][]
+  /** The version that the dependencies allow, for a project that states none. */
+  allowedVersion?: (files: Files) => { version: string | undefined; source: string }
   image: (version: string | undefined, files: Files) => string
   /** Its image has no `make`. */
   lacksMake?: true
-  /** @param workflow the scripts of the workflow's job, and the inputs of its actions */
-  tooling: (files: Files, workflow: { scripts: string[]; inputs: Record<string, string> }) => Tooling
+  tooling: (files: Files, context: Context) => Tooling
 }
 
 export const wholeFile = /^(?:v|ruby-|python-)?(\d[\d.]*|lts\/[a-z]+)/m

@@ -1,44 +1,13 @@
-import { type Files, type Language, type Tooling, wholeFile } from './language.ts'
-import { manifestScripts, testScript } from './scripts.ts'
+import { nodeManagerOf } from '../package-manager.ts'
+import { type Language, type Tooling, wholeFile } from './language.ts'
+import { manifestScripts, membersOf, testScript } from './scripts.ts'
 
-const lockfiles = [
-  ['pnpm', 'pnpm-lock.yaml'],
-  ['yarn', 'yarn.lock'],
-  ['bun', 'bun.lock'],
-  ['bun', 'bun.lockb'],
-  ['npm', 'package-lock.json'],
-  ['npm', 'npm-shrinkwrap.json'],
-] as const
-
-/** The release of pnpm that writes each format of its lockfile. */
-const pnpmVersions: Record<string, string> = { '5.3': '6', '5.4': '7', '6.0': '8', '6.1': '8', '9.0': '10' }
-
-const managerOf = ({ read }: Files, workflow: Parameters<Language['tooling']>[1]) => {
-  const [, declared, pinned] = /"packageManager":\s*"(npm|pnpm|yarn|bun)@(\d[\w.-]*)/.exec(read('package.json') ?? '') ?? []
-  const present = lockfiles.filter(([one, file]) => read(file) !== null && one === (declared ?? one))
-  const used = present.find(([one]) => workflow.scripts.some((script) => script.startsWith(one)))
-  const [name = declared ?? 'npm', lockfile] = used ?? present[0] ?? []
-  const lock = lockfile === undefined ? '' : (read(lockfile) ?? '')
-  const files = [lockfile ?? 'package.json']
-  if (name === 'npm')
-    return { name, files, install: lockfile ? 'npm ci' : 'npm install --no-package-lock', testAll: 'npm test --workspaces --if-present' }
-  if (name === 'yarn' && (lock.includes('__metadata:') || Number.parseInt(pinned ?? '') > 1))
-    return {
-      name,
-      files,
-      setup: 'npm install --global --force corepack',
-      install: `yarn install${lockfile ? ' --immutable' : ''}`,
-      testAll: 'yarn workspaces foreach --all run test',
-    }
-  const ofPnpm =
-    /^\d[\d.x]*$/.exec(workflow.inputs['version'] ?? '')?.[0] ?? pnpmVersions[/^lockfileVersion: '?([\d.]+)/.exec(lock)?.[1] ?? '']
-  return {
-    name,
-    files,
-    setup: `npm install --global --force ${name}@${pinned ?? { pnpm: ofPnpm, yarn: '1' }[name] ?? 'latest'}`,
-    install: `${name} install${lockfile ? ' --frozen-lockfile' : ''}`,
-    testAll: { pnpm: 'pnpm --recursive run test', yarn: 'yarn workspaces run test' }[name] ?? "bun run --filter '*' test",
-  }
+/** Runs the test script of each package that has one. */
+const workspaceTests: Record<string, string> = {
+  npm: 'npm test --workspaces --if-present',
+  pnpm: 'pnpm --recursive run test',
+  yarn: 'yarn workspaces run test',
+  bun: "bun run --filter '*' test",
 }
 
 export const node: Language = {
@@ -57,27 +26,24 @@ export const node: Language = {
   supported: [['package.json', /"engines":[^}]*"node":\s*"(?:[^"]*\|\| *)?(?:[~^v=]*|>= *(?=[^"]*<))(\d+)[^"|]*"/g]],
   image: (version = 'lts') => `node:${version.replace('lts/', '')}`,
   tooling: (files, workflow): Tooling => {
-    const { name, testAll, ...manager } = managerOf(files, workflow)
-    const manifest = files.read('package.json') ?? ''
-    const { script, omitted } = testScript(manifestScripts(manifest), 'package.json')
-    const members = files.read('pnpm-workspace.yaml') ?? /"workspaces":[^\]]*/.exec(manifest)?.[0] ?? ''
-    const patterns: string[] = members.replaceAll('./', '').match(/[\w/*!@.-]+/g) ?? []
-    const isMember = (folder: string): boolean =>
-      [folder, folder.replace(/[^/]+$/, '*'), folder.replace(/\/.*/, '/**')].some((one) => patterns.includes(one))
-    const membersHaveTests = files.paths.some(
-      (path) =>
-        path.endsWith('/package.json') && isMember(path.replace('/package.json', '')) && manifestScripts(files.read(path)).has('test'),
-    )
+    const { name, lockfile, providedBy, install } = nodeManagerOf(files.read, workflow)
+    const scripts = manifestScripts(files.read('package.json'))
+    const { script, others, notes } = testScript(scripts, 'package.json', `${name} run`)
+    const isGuess = !script && membersOf(files, '').some((folder) => manifestScripts(files.read(`${folder}/package.json`)).has('test'))
     const own = name === 'npm' ? 'npm test' : `${name} run test`
-    const workspace = membersHaveTests ? testAll : null
+    const workspace = providedBy === 'corepack' ? 'yarn workspaces foreach --all run test' : workspaceTests[name]
     return {
-      ...manager,
+      ...(providedBy && { setup: `npm install --global --force ${providedBy}` }),
+      install,
+      files: [lockfile ?? 'package.json'],
       replacedBy: new RegExp(`^${name}( (ci|i|install))?( +--(?!global)\\S+)*$`),
-      accepts: new RegExp(`^${name}\\b(?!.* (-g|--global))|^npm (i|install) (-g|--global) (?!npm|pnpm|yarn|corepack)`),
-      test: script ? own : workspace,
+      accepts: new RegExp(`^${name}\\b(?!.* (-g|--global))|^npm (i|install) (-g|--global) (?!npm|pnpm|yarn|corepack)|^playwright install`),
+      test: script ? own : (isGuess && workspace) || null,
+      ...(scripts.has('dev') && { dev: `${name} run dev` }),
+      isGuess,
       script,
-      omitted,
-      covers: (folder) => script === '' && membersHaveTests && isMember(folder),
+      others,
+      notes,
     }
   },
 }

@@ -1,5 +1,7 @@
 import { shellWord } from '../../../../lib/shell-variables.ts'
-import { bare, kindOf } from '../commands.ts'
+import { bare, commandsOf, kindOf } from '../commands.ts'
+import { remark } from '../notes.ts'
+import { pythonManagers } from '../package-manager.ts'
 import { type Files, type Language, type Tooling, wholeFile } from './language.ts'
 
 const manifests = ['pyproject.toml', 'setup.py', 'setup.cfg']
@@ -14,9 +16,33 @@ const section = (text: string | null, name: string): string => text?.split(/^(?=
 const testGroup = (groups: string): string | undefined =>
   ['test', 'tests', 'testing', 'dev'].find((name) => new RegExp(`^${name} *=|["']${name}["']:`, 'm').test(groups))
 
-const testOf = ({ read, paths }: Files, scripts: string[]): string | null => {
-  const settings = [...manifests, 'pytest.ini', 'tox.ini', 'Pipfile', ...paths.filter((path) => requirements.test(path))].map(read)
-  if (/pytest|conftest\.py/.test([...settings, ...scripts, ...paths].join())) return 'python -m pytest'
+const pytestSettings = ({ read }: Files): string =>
+  [
+    read('pytest.ini'),
+    section(read('pyproject.toml'), 'tool.pytest.ini_options'),
+    section(read('pyproject.toml'), 'tool.pytest'),
+    section(read('setup.cfg'), 'tool:pytest'),
+    section(read('tox.ini'), 'pytest'),
+  ].join('')
+
+/** Reads only lists of dependencies, because the settings of linters also mention pytest. */
+const dependsOnPytest = ({ read, paths }: Files): boolean => {
+  const sections = ['pyproject.toml', 'setup.cfg', 'tox.ini', 'Pipfile'].flatMap((file) => read(file)?.split(/^(?=\[)/m) ?? [])
+  const lists = [
+    ...sections.filter((one) => /^\[(project|tool\.uv|tool\.hatch\.envs.*|options.*|testenv|.*(dependenc|packages).*)\]/.test(one)),
+    ...paths.filter((path) => requirements.test(path) || path === 'setup.py').map(read),
+  ]
+  return /(?<![\w./-])pytest(?!_cache)/.test(lists.join('\n').replaceAll(/#.*/g, ''))
+}
+
+const testOf = (files: Files, scripts: string[]): string | null => {
+  const { read, paths } = files
+  const commands = scripts.flatMap(commandsOf)
+  const runs = (pattern: RegExp): boolean => commands.some((command) => pattern.test(command))
+  const isConfigured = pytestSettings(files) !== '' || paths.some((path) => /(^|\/)(conftest\.py|pytest\.ini)$/.test(path))
+  const hasPytest = isConfigured || dependsOnPytest(files) || runs(/^(uv )?pip3? install.* pytest/)
+  const runsDjango = read('manage.py') !== null && runs(/^manage\.py test/)
+  if (runs(/^py\.?test( |$)/) || (hasPytest && !runsDjango)) return 'python -m pytest'
   if (read('manage.py') !== null) return 'python manage.py test'
   const hasOwnRunner = scripts.some((script) => kindOf(script) === 'test')
   return !hasOwnRunner && paths.some((path) => testFiles.test(path)) ? 'python -m pytest' : null
@@ -32,28 +58,27 @@ const usesTox = ({ read }: Files, scripts: string[]): boolean => {
 const tooling: Language['tooling'] = (files, { scripts }): Tooling => {
   const { read, paths } = files
   if (usesTox(files, scripts))
-    return { install: 'pip install tox', files: ['tox.ini'], test: 'tox -e py', omitted: ['the environments of tox.ini other than py'] }
+    return {
+      install: 'pip install tox',
+      files: ['tox.ini'],
+      test: 'tox -e py',
+      notes: [remark('the environments of tox.ini other than py')],
+    }
   const test = testOf(files, scripts)
   const project = read('pyproject.toml')
   const group = testGroup(section(project, 'dependency-groups'))
   const extra = testGroup(
     [section(project, 'project.optional-dependencies'), section(read('setup.cfg'), 'options.extras_require'), read('setup.py')].join('\n'),
   )
-  const managers = [
-    [
-      'uv',
-      'uv.lock',
-      `uv sync${read('uv.lock') === null ? '' : ' --locked'}${group ? ` --group ${group}` : ''}${extra ? ` --extra ${extra}` : ''}`,
-    ],
-    ['poetry', 'poetry.lock', 'poetry install'],
-    ['pdm', 'pdm.lock', 'pdm install'],
-    ['pipenv', 'Pipfile.lock', 'pipenv install --dev'],
-  ] as const
-  const used = managers.find(([name]) => new RegExp(`^${name} (sync|install|run)`, 'm').test(scripts.join('\n')))
+  const testPaths = /^testpaths *=(.*(?:\n[ \t]+.*)*)/m.exec(pytestSettings(files))?.[1] ?? ''
+  const roots = test?.endsWith('pytest') ? (testPaths.match(/[\w./-]+/g) ?? []) : []
+  const used = pythonManagers.find(({ name }) => new RegExp(`^${name} (sync|install|run)`, 'm').test(scripts.join('\n')))
   const usesPip = scripts.some((script) => installsProject.test(bare(script)))
-  const manager = used ?? (usesPip ? undefined : managers.find(([, lockfile]) => read(lockfile) !== null))
+  const manager = used ?? (usesPip ? undefined : pythonManagers.find(({ lockfile }) => read(lockfile) !== null))
   if (manager) {
-    const [name, lockfile, install] = manager
+    const { name, lockfile } = manager
+    const locked = read(lockfile) === null ? manager.install.replace(' --locked', '') : manager.install
+    const install = name === 'uv' ? `${locked}${group ? ` --group ${group}` : ''}${extra ? ` --extra ${extra}` : ''}` : locked
     const replacedBy = new RegExp(`^${name} (sync|install)`)
     return {
       setup: `pip install ${name}`,
@@ -62,6 +87,7 @@ const tooling: Language['tooling'] = (files, { scripts }): Tooling => {
       accepts: pipInstall,
       files: [lockfile, ...manifests],
       test: test && `${name} run ${test}`,
+      roots,
     }
   }
   const lists = paths.filter((path) => requirements.test(path))
@@ -81,6 +107,7 @@ const tooling: Language['tooling'] = (files, { scripts }): Tooling => {
     ...(test?.endsWith('pytest') && { runner: 'pip install pytest' }),
     files: [...lists, ...paths.filter((path) => path.endsWith('.txt') && scripts.join().includes(path)), ...manifests],
     test,
+    roots,
   }
 }
 

@@ -1,27 +1,52 @@
 /** Reads the test scripts of `package.json`, `composer.json` and a Makefile. */
 import { kindOf } from '../commands.ts'
-import { mappingOf, textOf } from '../expressions.ts'
-import type { Files } from './language.ts'
+import { type Mapping, mappingOf, textOf } from '../expressions.ts'
+import { type Note, remark } from '../notes.ts'
+import { type Files, pathIn, type Suite } from './language.ts'
 
 type Scripts = ReadonlyMap<string, string>
 
-/** Invalid JSON has no scripts. The package manager reports the error during the install. */
-export const manifestScripts = (manifest: string | null): Scripts => {
+/** Invalid JSON has no keys. The package manager reports the error during the install. */
+export const manifestOf = (text: string | null): Mapping => {
   try {
-    const scripts = mappingOf(mappingOf(JSON.parse(manifest ?? '{}'))['scripts'])
-    return new Map(Object.entries(scripts).map(([name, lines]) => [name, [lines].flat().map(textOf).join('\n')]))
+    return mappingOf(JSON.parse(text ?? '{}'))
   } catch {
-    return new Map()
+    return {}
   }
 }
 
-export const makeTargets = (makefile: string | null): Scripts =>
-  new Map(
-    Array.from(
-      makefile?.matchAll(/^([\w-]+) *:(?![^#\n]*=)([^#\n]*).*((?:\n+\t.*)*)/gm) ?? [],
-      ([, name = '', needs = '', recipe = '']) => [name, (needs.trim() && `make ${needs}`) + recipe.replaceAll('\t@', '')],
-    ),
-  )
+export const manifestScripts = (manifest: string | null): Scripts =>
+  new Map(Object.entries(mappingOf(manifestOf(manifest)['scripts'])).map(([name, lines]) => [name, [lines].flat().map(textOf).join('\n')]))
+
+/** The folders of the packages in the Node.js workspace at `root`. */
+export const membersOf = ({ read, paths }: Files, root: string): string[] => {
+  const list = read(pathIn(root, 'pnpm-workspace.yaml')) ?? /"workspaces":[^\]]*/.exec(read(pathIn(root, 'package.json')) ?? '')?.[0] ?? ''
+  const patterns = (list.replaceAll('./', '').match(/[\w/*!@.-]+/g) ?? []).map((pattern) => {
+    const wildcards = pattern.replace(/\/$/, '').replaceAll(/\*+/g, (stars) => (stars === '*' ? '[^/]*' : '.*'))
+    return new RegExp(`^${wildcards}$`)
+  })
+  const prefix = pathIn(root, '')
+  return paths
+    .filter((path) => path.startsWith(prefix) && path.endsWith('/package.json'))
+    .map((path) => path.replace(/\/package\.json$/, ''))
+    .filter((folder) => patterns.some((pattern) => pattern.test(folder.slice(prefix.length))))
+}
+
+/** Each target's prerequisites and recipe as a script, with the Makefile's plain variables filled in. */
+export const makeTargets = (makefile: string | null): Scripts => {
+  const text = makefile?.replaceAll(/[ \t]*\\\n\s*/g, ' ') ?? ''
+  const assignments = Array.from(text.matchAll(/^(\w+)[ \t]*[:?]?=[ \t]*([^$#\n]*)$/gm), ([, name, value]) => [name, value] as const)
+  const values = new Map([['MAKE', 'make'], ...assignments])
+  const filled = text.replaceAll(/\$[({](\w+)[)}]/g, (whole, name: string) => values.get(name) ?? whole)
+  const targets = new Map<string, string>()
+  for (const [, name = '', needs = '', recipe = ''] of filled.matchAll(/^([\w-]+) *:(?!:?=)([^#\n]*).*((?:\n+\t.*)*)/gm)) {
+    const first = needs.includes('=')
+      ? `export ${needs.replaceAll(/\bexport | *[:?+]?(=) */g, '$1').trim()}`
+      : needs.trim() && `make ${needs.trim()}`
+    targets.set(name, [targets.get(name), first + recipe.replaceAll('\t@', '')].filter(Boolean).join('\n'))
+  }
+  return targets
+}
 
 const callers = /(?:\b(?:npm|pnpm|yarn|bun|composer|make|MAKE|run-[sp]|concurrently)\b|--run |@)[^&;|\n]*/g
 
@@ -44,32 +69,46 @@ const calledBy = (scripts: Scripts, command: string): Set<string> => {
   return called
 }
 
-/** Whether a command reaches a script or a make target that may publish. */
-export const callsPublishing = (read: Files['read'], command: string): boolean => {
+/** The text of every script and make target that a command may reach. */
+export const reachedScripts = (read: Files['read'], command: string): string[] => {
   const targets = makeTargets(read('Makefile'))
   const scripts = new Map<string, string>()
   for (const [name, script] of [...manifestScripts(read('package.json')), ...manifestScripts(read('composer.json')), ...targets])
     scripts.set(name, `${scripts.get(name) ?? ''}\n${script}`)
   const [defaultTarget = ''] = targets.keys()
   const called = calledBy(scripts, command.replace(/^make( -j\S*)?$/m, `make ${defaultTarget}`))
-  return [...called].some((name) => kindOf(scripts.get(name) ?? '') === 'publish')
+  return [...called].flatMap((name) => scripts.get(name) ?? [])
 }
 
-/** @returns `test` with the scripts that it calls, or empty if it is no way to run the tests; and the other scripts with tests */
-export const testScript = (scripts: Scripts, file: string): { script: string; omitted: string[] } => {
-  const called = calledBy(scripts, 'npm test')
-  const script = [...called].flatMap((name) => scripts.get(name) ?? []).join('\n')
-  const ignoresFailure = script.split('\n').some((line) => /(\|\||;) *(true|exit 0)$/.test(line) && kindOf(line) === 'test')
-  const isUsable = !ignoresFailure && ['test', 'unknown'].includes(kindOf(script)) && !/--watch(All)?(\s|$)|--shard/.test(script)
+/** Whether a script would pass despite a failing test, never end, or run only a shard. */
+export const isUnfit = (script: string): boolean =>
+  script.split('\n').some((line) => /(\|\||;) *(true|exit 0)$/.test(line) && kindOf(line) === 'test') ||
+  /--watch(All)?(\s|$)|--shard/.test(script)
+
+/**
+ * @param caller the command that runs a script of this file, such as `npm run`
+ * @returns `name` with the scripts that it calls, or empty if it is no way to run the tests; and the other scripts with tests
+ */
+export const testScript = (
+  scripts: Scripts,
+  file: string,
+  caller: string,
+  name = 'test',
+): { script: string; others: Suite[]; notes: Note[] } => {
+  const called = calledBy(scripts, `npm ${name}`)
+  const script = [...called].flatMap((one) => scripts.get(one) ?? []).join('\n')
+  const isUsable = ['test', 'unknown'].includes(kindOf(script)) && !isUnfit(script)
   const others = [...scripts.keys()].filter(
-    (name) =>
-      /(^|[:_-])(test|e2e|integration)/.test(name) &&
-      !/watch|cov|debug|update|lint|build|clean/.test(name) &&
-      name !== 'test' &&
-      !(isUsable && called.has(name)),
+    (one) =>
+      /(^|[:_-])(test|e2e|integration)/.test(one) &&
+      !/watch|cov|debug|update|lint|build|clean|[:_-](ui|open|dev|headed|report|setup|install)$/.test(one) &&
+      one !== name &&
+      !(isUsable && called.has(one)),
   )
-  const omitted = others.length > 0 ? [`other tests in ${file}: ${others.join(', ')}`] : []
-  if (script !== '' && !isUsable)
-    omitted.push(`"test" in ${file}, which seems to watch, publish, ignore failures, or run a shard or no tests`)
-  return { script: isUsable ? script : '', omitted }
+  const unfit = `"${name}" in ${file}, which seems to watch, publish, ignore failures, or run a shard or no tests`
+  return {
+    script: isUsable ? script : '',
+    others: others.map((one) => ({ command: `${caller} ${one}` })),
+    notes: script !== '' && !isUsable ? [remark(unfit)] : [],
+  }
 }

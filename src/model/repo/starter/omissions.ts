@@ -1,0 +1,100 @@
+/** Lists the tests outside the chosen workflow job that the draft leaves out: those of other jobs, scripts and packages. */
+import { callsOf } from './calls.ts'
+import { bare } from './commands.ts'
+import { type Coverage, coversCalls, findsFile, isWithin, namesFile, testCalls } from './coverage.ts'
+import { isSkipped } from './expressions.ts'
+import { languages } from './languages/index.ts'
+import { type Files, type Language, pathIn, type Tooling } from './languages/language.ts'
+import { node } from './languages/node.ts'
+import { manifestScripts } from './languages/scripts.ts'
+import { edits, missing, type Note, remark } from './notes.ts'
+import type { Entry, Project } from './project.ts'
+import { hasServices, type Job, runsElsewhere, sourceOf } from './workflow.ts'
+
+const nonTestJob =
+  /lint|format|style|\bdocs?\b|link|release|publish|deploy|bench|codeql|audit|secur|analy[sz]|label|stale|licen[sc]e|docker|image/i
+
+const leavesOutTests = (job: Job, chosen: Job, coverage: Coverage): boolean => {
+  if (runsElsewhere(job)) return false
+  // In a job that is not about tests, only a recognized test command counts.
+  const countsUnknown =
+    job.purpose === 'tests' ? /test|spec|e2e/i.test(job.name) || !nonTestJob.test(sourceOf(job)) : !nonTestJob.test(job.name)
+  const steps = job.steps.filter(
+    ({ kind, condition }) => condition !== 'other-system' && (kind === 'test' || (kind === 'unknown' && countsUnknown)),
+  )
+  const calls = testCalls(steps.flatMap((step) => step.calls))
+  // The same command may skip tests that only the other job's services enable.
+  if (calls.length > 0 && hasServices(job) && !hasServices(chosen)) return true
+  return !coversCalls(coverage, calls) || (countsUnknown && job.delegatesTests)
+}
+
+/** Considers the test jobs, and the jobs beside the chosen one that run an unrecognized command. */
+export const otherJobs = (jobs: Job[], chosen: Job, coverage: Coverage): Note[] => {
+  const isUnclear = (job: Job): boolean => job.file === chosen.file && job.steps.some(({ kind }) => kind === 'unknown')
+  const others = jobs.filter((job) => job !== chosen && (job.purpose === 'tests' || isUnclear(job)))
+  const left = others.filter((job) => leavesOutTests(job, chosen, coverage))
+  const byFile = (some: Job[]): string[] =>
+    Array.from(
+      Map.groupBy(some, ({ file }) => file),
+      ([file, own]) => `${own.map(({ name }) => name).join(', ')} in ${file}`,
+    )
+  return [
+    ...byFile(left).map((names) => missing(`the tests of the workflow job ${names}`, edits.job)),
+    ...byFile(others.filter((job) => !left.includes(job))).map((names) => remark(`the workflow job ${names}`)),
+  ]
+}
+
+/** Names the project's other scripts and suites, except those that are steps of the workflow's job and so have their own notes. */
+export const otherSuites = (files: Files, { folder }: Project, { others }: Entry, job: Job, coverage: Coverage): Note[] => {
+  const commands = coverage.calls.map(({ command }) => command).join('\n')
+  const scripts = job.steps.filter((step) => step.folder === folder && !isSkipped(step.condition)).map(({ script }) => bare(script))
+  return others
+    .filter(({ command }) => !scripts.includes(bare(command)))
+    .map(({ command, tests, runBy }) => {
+      const isCovered = runBy ? runBy.test(commands) : coversCalls(coverage, callsOf(files, folder, command))
+      if (isCovered) return remark(`"${command}", which adds no known tests`)
+      return tests === undefined ? missing(`"${command}"`, edits.run) : missing(tests, `add "${command}" to jobs.test.run`)
+    })
+}
+
+const folderOf = (path: string): string => path.replace(/\/?[^/]*$/, '')
+
+const nodeRunners = /\b(jest|vitest|mocha|ava|tap|karma|playwright|cypress|node --test)\b/
+
+const mostFolders = 10
+
+/** Names the tests of other languages, and of the packages that no command of the job reaches. */
+export const otherProjects = (files: Files, main: Project, tooling: Tooling, coverage: Coverage): Note[] => {
+  const paths = files.paths.filter((path) => !/(^|\/)_*(fixtures?|testdata|templates?|third.party)_*\//.test(path))
+  const listsProjects = files.paths.some(
+    (path) => /^(vite|vitest|jest)\.(config|workspace)\./.test(path) && /projects|workspace/.test(path + files.read(path)),
+  )
+  const isReached = (language: Language, folder: string, test: string): boolean => {
+    if (language === main.language && (folder === main.folder ? !tooling.isGuess : tooling.covers?.(folder))) return true
+    // The project's folder can hold a second language, whose tests only its own runner reaches.
+    const isRunner = (command: string): boolean =>
+      folder !== main.folder || (language === node && language !== main.language && nodeRunners.test(command))
+    const isRunThere = coverage.calls.some((call) => call.folder === folder && isRunner(call.command))
+    const hasOwnScript = folder !== main.folder && manifestScripts(files.read(pathIn(folder, 'package.json'))).has('test')
+    const isFound = language === main.language && findsFile(coverage, test) && (!hasOwnScript || listsProjects)
+    return isRunThere || isFound || (language === main.language && namesFile(coverage, test))
+  }
+  return languages.flatMap((language) => {
+    const tests = paths.filter((path) => language.testFiles.test(path) && (language.testMark?.test(files.read(path) ?? '') ?? true))
+    const manifests = paths.filter((path) => language.manifests.includes(path.replace(/.*\//, '')))
+    const folders = [...new Set(manifests.map(folderOf))].toSorted((a, b) => b.length - a.length)
+    const byFolder = Map.groupBy(tests, (test) => folders.find((folder) => isWithin(folder, test)))
+    const left = [...byFolder].flatMap(([folder, own]) =>
+      folder === undefined || own.some((test) => isReached(language, folder, test)) ? [] : [{ folder, example: own[0] }],
+    )
+    if (language !== main.language) {
+      if (left[0]) return [missing(`the ${language.name} tests, such as ${left[0].example}`, 'add a job with an image for them')]
+      if (byFolder.has(undefined)) return [remark(`the ${language.name} files without a manifest, such as ${byFolder.get(undefined)?.[0]}`)]
+      const manifest = manifests.find((path) => !path.includes('/'))
+      return manifest && tests.length === 0 ? [remark(`any ${language.name} tests, for ${manifest}`)] : []
+    }
+    const names = left.map(({ folder }) => folder || 'the root')
+    const more = names.length > mostFolders ? ` and ${names.length - mostFolders} more` : ''
+    return names.length > 0 ? [missing(`the tests in ${names.slice(0, mostFolders).join(', ')}${more}`, edits.run)] : []
+  })
+}

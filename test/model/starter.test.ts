@@ -1,0 +1,100 @@
+import { expect, it } from 'vitest'
+import { planStarter } from '../../src/model/repo/starter/index.ts'
+import { newestPhpFor } from '../../src/model/repo/starter/languages/php-version.ts'
+import { verdictOf } from '../../src/model/repo/starter/notes.ts'
+import { plainCommandsOf } from '../../src/model/repo/starter/package-manager.ts'
+
+const plan = (texts, jobs = {}, actions = {}) => {
+  const files = { read: (path) => texts[path] ?? null, paths: Object.keys(texts) }
+  const { choices, command, notes } = planStarter({
+    files,
+    workflows: new Map([['ci.yml', { jobs }]]),
+    actions: new Map(Object.entries(actions)),
+  })
+  return { ...Object.fromEntries(choices.map(({ key, value }) => [key, value])), command, notes, verdict: verdictOf(notes) }
+}
+
+const manifest = (scripts, rest = {}) => JSON.stringify({ scripts, ...rest })
+const steps = (...scripts) => scripts.map((run) => ({ run }))
+const services = { db: { image: 'postgres' } }
+
+it.each([
+  ['jest', 'npx jest --ci --coverage', 'complete'],
+  ['jest', 'npx jest src/unit', 'complete'],
+  ['jest src/unit', 'npx jest', 'partial'],
+  ['jest', 'npx jest --config e2e.json', 'partial'],
+  ['jest', 'SLOW=1 npm test', 'partial'],
+  ['jest', 'NODE_ENV=test npm test', 'complete'],
+  ['jest', 'cd site && npm test', 'partial'],
+  ['jest', './scripts/check-all.sh', 'partial'],
+  ['jest', './scripts/lint.sh', 'complete'],
+  ['jest', 'docker compose run app ./check', 'partial'],
+  ['jest', 'docker build .', 'complete'],
+])('with the test script "%s", the step "%s" leaves the draft %s', (test, step, verdict) => {
+  expect(plan({ 'package.json': manifest({ test }) }, { test: { steps: steps('npm test', step) } }).verdict).toBe(verdict)
+})
+
+it.each([
+  ['npm run test:ci', 'npm test', 'complete'],
+  ['npm run ci', 'npm test\nnpm run ci', 'complete'],
+  ['npm run test:api || true', 'npm test', 'partial'],
+  ['npm run test:api -- --token ${{ secrets.TOKEN }}', 'npm test', 'partial'],
+])('with services, the step "%s" gives the commands %j', (step, command, verdict) => {
+  const scripts = { test: 'jest', 'test:ci': 'jest --ci', ci: 'eslint . && mocha api' }
+  expect(plan({ 'package.json': manifest(scripts) }, { test: { services, steps: steps(step) } })).toMatchObject({ command, verdict })
+})
+
+it.each([
+  ['turbo run test', 'complete'],
+  ['pnpm --filter api test && pnpm --filter web test', 'complete'],
+  ['pnpm --filter api test', 'partial'],
+  ['npm test', 'partial'],
+])('in a workspace, the test script "%s" leaves the draft %s', (test, verdict) => {
+  const member = (name) => ({ [`apps/${name}/package.json`]: manifest({ test: 'vitest' }, { name }), [`apps/${name}/a.test.ts`]: '' })
+  expect(plan({ 'package.json': manifest({ test }, { workspaces: ['apps/*'] }), ...member('api'), ...member('web') }).verdict).toBe(verdict)
+})
+
+it.each([
+  ['[tool.mypy]\nignore = ["pytest"]', 'python manage.py test'],
+  ['[dependency-groups]\ndev = ["pytest-django"]', 'python -m pytest'],
+  ['[tool.pytest.ini_options]', 'python -m pytest'],
+])('chooses the runner for the settings %j', (settings, command) => {
+  expect(plan({ 'manage.py': '', 'pyproject.toml': settings }).command).toBe(command)
+})
+
+it('replaces a container that has no language, and names it', () => {
+  const job = { container: 'ubuntu:24.04', steps: [{ uses: 'actions/setup-node@v4', with: { 'node-version': '22' } }, { run: 'npm test' }] }
+  expect(plan({ 'package.json': manifest({ test: 'jest' }) }, { test: job })).toMatchObject({
+    image: 'node:22',
+    notes: [{ level: 'action', text: expect.stringContaining('ubuntu:24.04') }],
+  })
+})
+
+it('stops at an action that uses itself', () => {
+  const actions = { loop: { runs: { using: 'composite', steps: [{ run: 'sh tests/all.sh' }, { uses: './loop' }] } } }
+  expect(plan({}, { test: { steps: [{ uses: './loop' }] } }, actions)).toMatchObject({ command: 'sh tests/all.sh', verdict: 'partial' })
+})
+
+it.each([
+  [['^8.1', '>=7.4 <8.3'], '8.2'],
+  [['8.1 - 8.3'], '8.3'],
+  [['^7.4|~8.0.0'], '8.0'],
+  [['8.1.*', '>= 7'], '8.1'],
+  [['^7.2', '^8.0'], undefined],
+])('the PHP constraints %j allow %s', (constraints, version) => {
+  expect(newestPhpFor(constraints)).toBe(version)
+})
+
+it.each([
+  [{ 'yarn.lock': '__metadata:' }, 'corepack yarn', 'yarn install --immutable'],
+  [{ 'yarn.lock': '' }, 'yarn@1', 'yarn install --frozen-lockfile'],
+  [
+    { 'yarn.lock': '', 'pnpm-lock.yaml': '', 'package.json': '{ "packageManager": "yarn@4.1.0" }' },
+    'corepack yarn',
+    'yarn install --immutable',
+  ],
+])('both forms detect the same package manager for %j', (given, program, install) => {
+  const texts = { 'package.json': '{}', ...given }
+  expect(plan(texts).install.run.split('\n').at(-1)).toBe(install)
+  expect(plainCommandsOf((path) => texts[path] ?? null).install).toBe(`npx --yes ${install.replace('yarn', program)}`)
+})
