@@ -30,6 +30,8 @@ it.each([
   ['jest', './scripts/lint.sh', 'complete'],
   ['jest', 'docker compose run app ./check', 'partial'],
   ['jest', 'docker build .', 'complete'],
+  ['jest', 'echo "dir=$(npm config get cache)" >> $GITHUB_OUTPUT', 'complete'],
+  ['jest', 'echo "$(./check)" > log', 'partial'],
 ])('with the test script "%s", the step "%s" leaves the draft %s', (test, step, verdict) => {
   expect(plan({ 'package.json': manifest({ test }) }, { test: { steps: steps('npm test', step) } }).verdict).toBe(verdict)
 })
@@ -60,6 +62,33 @@ it.each([
   ['[tool.pytest.ini_options]', 'python -m pytest'],
 ])('chooses the runner for the settings %j', (settings, command) => {
   expect(plan({ 'manage.py': '', 'pyproject.toml': settings }).command).toBe(command)
+})
+
+it.each([
+  ['a Cypress configuration', { 'package.json': manifest({ test: 'jest' }), 'cypress.config.ts': '' }, 'npm test', 'partial'],
+  ['specs that RSpec excludes', { Gemfile: '', '.rspec': '--exclude-pattern spec/slow/*' }, 'bundle exec rspec spec/slow', 'partial'],
+  ['specs that RSpec finds', { Gemfile: '', '.rspec': '' }, 'bundle exec rspec spec/slow', 'complete'],
+  ['tests outside testpaths', { 'setup.py': '', 'pytest.ini': 'testpaths = unit' }, 'pytest api', 'partial'],
+  ['a Maven phase', { 'pom.xml': '' }, 'mvn -B verify', 'complete'],
+  ['a Maven profile', { 'pom.xml': '' }, 'mvn verify -Pslow', 'partial'],
+  ['a versioned PHP', { 'composer.json': '', 'phpunit.xml': '' }, 'php8.3 vendor/bin/phpunit --testdox', 'complete'],
+  ['a build with unknown tools', { 'go.mod': '', Makefile: 'docs:\n\tdoctool' }, 'make docs', 'complete'],
+])('gives the right verdict for %s', (_, texts, step, verdict) => {
+  expect(plan(texts, { test: { steps: steps(step) } }).verdict).toBe(verdict)
+})
+
+it.each([
+  ['postgres://localhost/shop', 'npm run reset\nnpm test', 'complete'],
+  ['postgres://db.example.invalid/shop', 'npm test', 'partial'],
+])('with the database %s, a script that resets it gives the job %j', (url, run, verdict) => {
+  const texts = { 'package.json': manifest({ test: 'jest', reset: 'prisma migrate reset' }) }
+  const job = { env: { DATABASE_URL: url }, steps: steps('npm run reset', 'npm test') }
+  expect(plan(texts, { test: job })).toMatchObject({ jobs: { test: { run } }, verdict })
+})
+
+it('does not repeat the entry for a coverage upload', () => {
+  const job = { services, steps: [{ run: 'mix test' }, { run: 'mix coveralls.github', env: { MIX_ENV: 'test' } }] }
+  expect(plan({ 'mix.exs': '' }, { test: job })).toMatchObject({ command: 'mix test', verdict: 'complete' })
 })
 
 it('replaces a container that has no language, and names it', () => {

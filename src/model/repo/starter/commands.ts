@@ -6,7 +6,7 @@ const kinds = ['publish', 'test', 'unknown', 'prepare', 'install', 'packages', '
 export type Kind = (typeof kinds)[number]
 
 const wrappers =
-  /^(?:(?:\w+=(?:"[^"]*"|'[^']*'|\S*)|if|then|else|do|until|while|!|sudo|time|env|cross-env|xvfb-run|npx|uvx(?: --(?:python|with) \S+)*|bunx|(?:ba)?sh|@?php|(?:bundle|pnpm|npm) exec|(?:uv|poetry|pdm|pipenv|coverage) run|python[\d.]*)(?: +-[\w=-]+)* +)*(?:\.\/)?(?:(?:vendor\/|node_modules\/\.)?bin\/)?/
+  /^(?:(?:\w+=(?:"[^"]*"|'[^']*'|\S*)|if|then|else|do|until|while|!|sudo|time|env|cross-env|xvfb-run|npx|uvx(?: --(?:python|with) \S+)*|bunx|(?:ba)?sh|@?php|(?:bundle|pnpm|npm) exec|(?:uv|poetry|pdm|pipenv|coverage) run|python[\d.]*)(?: +-[\w-]+(?:=\S*)?)* +)*(?:\.\/)?(?:(?:vendor\/|node_modules\/\.)?bin\/)?/
 const taskRunner = String.raw`^(npm|pnpm|yarn|bun|deno|turbo|nx|lerna|make|just|task|hatch|mix|rails|rake|composer|artisan|console|(\S+/)?manage\.py|mvnw?|gradlew?)\b`
 const task = (names: string): RegExp => new RegExp(String.raw`${taskRunner}.* (${names})(?=\s|$)`)
 
@@ -30,7 +30,7 @@ const patterns: [Kind, RegExp][] = [
   ['irrelevant', /^tox (run )?-e (docs|lint|mypy|typing|style)$/],
   [
     'unknown',
-    / (-x|--exclude-task) test\b|--collect-only|^go test -c |-DskipTests|-Dmaven\.test\.skip|\b(link-?check|check-?links)|:links\b/,
+    / (-x|--exclude-task) test\b|--collect-only|^go test -c |-DskipTests|-Dmaven\.test\.skip|\b(link-?check|check-?links)|:links\b|^\S*shellcheck/,
   ],
   ['test', /^(py\.?test|rspec|phpunit|pest|paratest|vitest|jest|mocha|ava|tap|tox|nox|gotestsum|unittest|ctest|bats|prove)( |$)|^rake$/],
   ['test', /^(go|cargo|dotnet|swift|playwright) (\+\S+ |hack )?(test|nextest|llvm-cov|tarpaulin)\b|^node .*(--test| test)\b/],
@@ -82,8 +82,9 @@ export const kindOf = (script: string): Kind => {
 
 /** Unrecognized commands that are not copied, but run no tests either: utilities, static checks, builds and reports. */
 const withoutTests = [
-  /^(df|du|free|nproc|lscpu|uname|whoami|id|date|ps|env|tree|find|grep|sed|awk|cut|sort|head|tail|wc|tr|jq|diff|cmp|mv|rm|ln|chown|tar|zip|unzip|gzip|curl|wget|git|gh|kill|nc|cat|read|seq|break|false|source|\.|unset|shopt|ulimit|sysctl|systemctl|service|locale-gen|apt\S*|add-apt-repository|dpkg|gpg|lsb_release|brew|choco|rustup|corepack|gem|pipx?3?|venv|redis-cli|mongosh|sqlite3)( |$)/,
-  /^(tsc|vue-tsc|tsup|esbuild|rollup|webpack|vite|next|nuxi?t?|astro|biome|knip|rimraf|del|pyright|ty|bandit|pre-commit|brakeman|standardrb|pint|psalm|rector|php-cs-fixer|staticcheck|govulncheck|goveralls|coveralls|coverage|twine|sphinx-build|mkdocs|tsd|attw|publint|husky)( |$)/,
+  /^(df|du|free|nproc|lscpu|uname|whoami|id|date|ps|env|tree|find|grep|sed|awk|cut|sort|head|tail|wc|tr|jq|diff|cmp|mv|rm|ln|chown|tar|zip|unzip|gzip|curl|wget|git|gh|kill|nc|cat|read|seq|break|false|source|\.|unset|shopt|ulimit|sysctl|systemctl|service|locale-gen|apt\S*|add-apt-repository|dpkg|gpg|lsb_release|brew|choco|rustup|corepack|gem|pipx?3?|venv|redis-cli|mongosh|sqlite3|(postgres )?(createuser|createdb|psql))( |$)/,
+  /^(tsc|vue-tsc|tsup|esbuild|rollup|webpack|vite|next|nuxi?t?|astro|biome|knip|rimraf|del|pyright|ty|bandit|pre-commit|brakeman|standardrb|pint|psalm|rector|php-cs-fixer|staticcheck|govulncheck|goveralls|coveralls|coverage|twine|sphinx-build|mkdocs|tsd|attw|publint|husky|typos|rtlcss|swagger|phpcbf)( |$)/,
+  /^(xargs (-\S+ )*)?\S*(lint|shellcheck|shfmt)|^xargs .*php -l/,
   /^(docker(?!.* (run|exec|up .*--(exit-code|abort)\S*) )|docker run .*(-d|--detach) |go (build|mod|tool|fmt|list|get|env)|cargo (build|audit|deny)|(npm|pnpm|yarn|bun|bundle|poetry|uv|composer) (config|set|cache|store|ls|list|add|remove|require|link|pack|rebuild|dedupe|outdated|lock|check|python|venv|self|env|dump-?autoload|start)\b)/,
   /^(\S*manage\.py|artisan|console) (?!\S*(test|dusk|behave))|^(mvnw?|gradlew?) .*(-x test|[sS]kip)/,
   /^(\S+ ){0,2}\S*(lint|format|fmt|prettier|style|type-?check|check[:-]types|spell|licen[sc]e|audit|links?\b|docs?\b|clean|setup|install|prepare|wait|build|compile|generate|migrat|seed|serve|download|report|version|i18n|locale|translat)\S*( -\S+)*$/i,
@@ -97,8 +98,13 @@ export const runsTests = (command: string): boolean => {
 }
 
 /** Whether one command runs tests, or is unrecognized and so may. */
-export const mayRunTests = (command: string): boolean =>
-  runsTests(command) || (kindOf(command) === 'unknown' && !withoutTests.some((pattern) => pattern.test(command)))
+export const mayRunTests = (command: string): boolean => {
+  const substitutions = /\$\(([^()]*)\)/g
+  const substituted = Array.from(command.matchAll(substitutions), ([, script = '']) => commandsOf(script)).flat()
+  return [command.replaceAll(substitutions, '_'), ...substituted].some(
+    (one) => runsTests(one) || (kindOf(one) === 'unknown' && !withoutTests.some((pattern) => pattern.test(one))),
+  )
+}
 
 const hasState = /(^|[;&|])\s*((cd|pushd|export|unset|set|source|\.|if|for|while|until|case|trap|exit)\s|\w+=\S*\s*$)|[(){}]|[|&]\s*$/m
 

@@ -15,7 +15,10 @@ export const obstacleTo = (step: Step, inherited: Variables, services: string[])
   const variables = { ...inherited, ...step.env }
   const { env } = copyVariables(variables, services)
   const missing = script.match(/(?<=\$\{?)\w+/g)?.find((name) => name in variables && !(name in env))
-  const outside = outsideDatabases(usesDatabase.test(script) ? variables : step.env, services)
+  const outside = outsideDatabases(
+    usesDatabase.test([script, ...step.calls.map(({ command }) => command)].join('\n')) ? variables : step.env,
+    services,
+  )
   const need = kind === 'packages' ? undefined : runnerNeed(script)
   if (kind === 'publish') return 'it may publish'
   if (addsPackageSource(script)) return 'it adds a package source'

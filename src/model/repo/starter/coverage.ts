@@ -1,13 +1,14 @@
 /** Decides whether the commands of a job already run the tests of another command, or of a folder. */
 import { type Call, resolvePath } from './calls.ts'
 import { mayRunTests } from './commands.ts'
+import type { Reach } from './languages/language.ts'
 import { isMode } from './variables.ts'
 
 /** Options that change how tests run or report, but not which tests run. */
 const neutralOptions = [
   / --?(cov-(report|config|fail-under)|coverage-(clover|html|xml|cobertura)|cover(profile|mode|pkg)|reporters?|format(ter)?|out|outputFile|junit-?xml|log-junit|timeout|count|maxWorkers|durations|tb|verbosity|n|p(?= \d))[= ][^\s-]\S*/g,
   / (--cov [a-z.]\S*|--parallel \d+|-v \d)(?= |$)/g,
-  / (--|-v+|-[qBxs]|-r[aA]|-race|-json|-failfast|-shuffle=\S+|--?(no-)?cov\S*|--(no-)?colou?rs?\S*|--watch(All)?(=false)?|--(verbose|batch-mode|no-transfer-progress|no-daemon|stacktrace|info|workspace|all|locked|no-fail-fast|ci|run|silent|bail|runInBand|forceExit|detectOpenHandles|passWithNoTests|no-?input|no-interaction|ansi|parallel|failfast|keepdb|testdox|trace|warnings-as-errors|ui|headed|debug))(?= |$)/g,
+  / (--|-v+|-[qBxs]|-r[aA]|-race|-json|-failfast|-shuffle=\S+|--?(no-)?cov\S*|--(no-)?colou?rs?\S*|--watch(All)?(=false)?|--(verbose|batch-mode|no-transfer-progress|no-daemon|stacktrace|info|workspace|all|locked|no-fail-fast|ci|run|silent|bail|runInBand|forceExit|detectOpenHandles|passWithNoTests|no-?input|no-interaction|ansi|parallel|failfast|keepdb|testdox|trace|warnings-as-errors|ui|headed|debug|display-[\w-]+))(?= |$)/g,
   / \d?>\S*( \S+)?/g,
 ]
 
@@ -29,7 +30,7 @@ const wholeSuite =
 const filters =
   / (-short|-m ["']not [^"']*["']|(-k|-t|-run|--(filter|testsuite|project|selectProjects|testPathPatterns?|exclude\S*|ignore))[= ]("[^"]*"|'[^']*'|\S+))/g
 
-const changesTests = (variable: string): boolean => {
+export const changesTests = (variable: string): boolean => {
   const [name = '', value = ''] = variable.split('=')
   return !isMode(name, value) && !/^(NODE_OPTIONS|TZ|CGO_ENABLED|GO111MODULE|XDEBUG_MODE|\w*(COVERAGE|COLOR)\w*)$/.test(name)
 }
@@ -47,32 +48,39 @@ export const pathsOf = ({ folder, command }: Call): string[] =>
 
 export const testCalls = (calls: Call[]): Call[] => calls.filter(({ command }) => mayRunTests(command))
 
-export interface Coverage {
+export interface Coverage extends Reach {
   /** The calls of the job that may run tests. */
   calls: Call[]
-  /** The only folders in which the runner looks by default. Empty if it looks everywhere. */
-  roots: string[]
+  /** The project's folder, to which the paths of `Reach` are relative. */
+  folder: string
 }
 
-const includesCall = (own: Call, other: Call, roots: string[]): boolean => {
+const searches = ({ folder, roots = [], skipped = [] }: Coverage, path: string): boolean => {
+  const contains = (one: string): boolean => isWithin(resolvePath(folder, one), path)
+  return (roots.length === 0 || roots.some(contains)) && !skipped.some(contains)
+}
+
+const includesCall = (own: Call, other: Call, coverage: Coverage): boolean => {
   if (own.folder !== other.folder || other.variables.some((one) => changesTests(one) && !own.variables.includes(one))) return false
   const [ownCommand, otherCommand] = [essence(own.command), essence(other.command)]
-  if (ownCommand === otherCommand) return true
+  if (ownCommand === otherCommand || (own.folder === coverage.folder && coverage.sameTests?.test(otherCommand))) return true
   const runner = wholeSuite.exec(ownCommand)?.[1]
   if (runner === undefined || !`${otherCommand} `.startsWith(`${runner} `)) return false
   const hasOtherOptions = otherCommand.replaceAll(filters, '').includes(' -')
-  return !hasOtherOptions && (roots.length === 0 || pathsOf(other).every((path) => roots.some((root) => isWithin(root, path))))
+  return !hasOtherOptions && pathsOf(other).every((path) => searches(coverage, path))
 }
 
 /** Whether the job runs every test that these calls may run. */
-export const coversCalls = ({ calls, roots }: Coverage, others: Call[]): boolean =>
-  testCalls(others).every((other) => calls.some((own) => includesCall(own, other, roots)))
+export const coversCalls = (coverage: Coverage, others: Call[]): boolean =>
+  testCalls(others).every((other) => coverage.calls.some((own) => includesCall(own, other, coverage)))
 
 /** Whether a call of the job names this test file, or a folder that has it. */
 export const namesFile = ({ calls }: Coverage, file: string): boolean =>
   calls.some((call) => pathsOf(call).some((path) => !call.command.startsWith('go ') && isWithin(path, file)))
 
 /** Whether the job starts a runner above this file that searches all folders. */
-export const findsFile = ({ calls, roots }: Coverage, file: string): boolean =>
-  calls.some(({ folder, command }) => isWithin(folder, file) && /^(jest|vitest|pytest|node --test|bun test)$/.test(essence(command))) &&
-  (roots.length === 0 || roots.some((root) => isWithin(root, file)))
+export const findsFile = (coverage: Coverage, file: string): boolean =>
+  searches(coverage, file) &&
+  coverage.calls.some(
+    ({ folder, command }) => isWithin(folder, file) && /^(jest|vitest|pytest|node --test|bun test)$/.test(essence(command)),
+  )

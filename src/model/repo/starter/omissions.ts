@@ -12,13 +12,13 @@ import type { Entry, Project } from './project.ts'
 import { hasServices, type Job, runsElsewhere, sourceOf } from './workflow.ts'
 
 const nonTestJob =
-  /lint|format|style|\bdocs?\b|link|release|publish|deploy|bench|codeql|audit|secur|analy[sz]|label|stale|licen[sc]e|docker|image/i
+  /lint|format|style|\bdocs?\b|link|release|publish|deploy|bench|codeql|audit|secur|analy[sz]|label|stale|licen[sc]e|docker|image|debian|rpm/i
 
 const leavesOutTests = (job: Job, chosen: Job, coverage: Coverage): boolean => {
   if (runsElsewhere(job)) return false
-  // In a job that is not about tests, only a recognized test command counts.
+  // In a job about something else, such as a release, only a recognized test command counts.
   const countsUnknown =
-    job.purpose === 'tests' ? /test|spec|e2e/i.test(job.name) || !nonTestJob.test(sourceOf(job)) : !nonTestJob.test(job.name)
+    /^(tests?|specs?|e2e)$|lint.*test|test.*lint/i.test(job.name) || !nonTestJob.test(job.purpose === 'tests' ? sourceOf(job) : job.name)
   const steps = job.steps.filter(
     ({ kind, condition }) => condition !== 'other-system' && (kind === 'test' || (kind === 'unknown' && countsUnknown)),
   )

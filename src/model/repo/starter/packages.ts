@@ -5,7 +5,8 @@ const clients = { 'postgresql-client': /\b(psql|createdb|pg_isready) /, 'default
 
 export const clientsFor = (script: string): string[] => Object.entries(clients).flatMap(([name, use]) => (use.test(script) ? [name] : []))
 
-const sources = /add-apt-repository|apt-add-repository|apt-key|\/etc\/apt\/|\/keyrings\/|apt\.postgresql\.org|deb\.nodesource\.com|dpkg -i/
+const sources =
+  /add-apt-repository|apt-add-repository|apt-key|\/etc\/apt\/(sources|trusted)|\/keyrings\/|apt\.postgresql\.org|deb\.nodesource\.com|dpkg -i/
 
 export const addsPackageSource = (script: string): boolean => sources.test(script)
 

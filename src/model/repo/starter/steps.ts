@@ -1,10 +1,10 @@
 /** Sorts a workflow job's steps into the install, the test job and the list of omissions. */
 import { shellWord } from '../../../lib/shell-variables.ts'
 import type { Install } from '../defaults.ts'
-import { callsOf, resolvePath } from './calls.ts'
+import { callsOf } from './calls.ts'
 import { bare, commandsOf, kindOf, runnerNeed, runsTests, summaryOf } from './commands.ts'
 import { inFolder, obstacleTo, scriptOf, usesDatabase } from './copy.ts'
-import { type Coverage, coversCalls, testCalls } from './coverage.ts'
+import { changesTests, type Coverage, coversCalls, testCalls } from './coverage.ts'
 import { isSkipped } from './expressions.ts'
 import { languages } from './languages/index.ts'
 import { type Files, pathIn, type Tooling } from './languages/language.ts'
@@ -47,7 +47,8 @@ const userPrefix = '[ "$(id -u)" = 0 ] || export npm_config_prefix="$HOME/.local
 
 const coverageOf = ({ files, project, toolings, entry }: Plan, added: Step[]): Coverage => ({
   calls: testCalls([...callsOf(files, project.folder, entry.command ?? ''), ...added.flatMap(({ calls }) => calls)]),
-  roots: (toolings[0]?.roots ?? []).map((root) => resolvePath(project.folder, root)),
+  folder: project.folder,
+  ...toolings[0]?.reach,
 })
 
 /** A Makefile can enable further tests in ways that its recipes do not show, so only the entry's own target counts. */
@@ -112,7 +113,9 @@ interface Tests {
 }
 
 const hasVariablesOf = (step: Step, other: Step | undefined, services: string[]): boolean =>
-  Object.entries(copyVariables(step.env, services).env).every(([name, value]) => other?.env[name] === value)
+  Object.entries(copyVariables(step.env, services).env).every(
+    ([name, value]) => other?.env[name] === value || !changesTests(`${name}=${value}`),
+  )
 
 /** The workflow's own test steps are added if the job takes its services, or the entry is missing or a guess. */
 const chooseTests = (plan: Plan): Tests => {
@@ -145,7 +148,7 @@ const noteOn = (plan: Plan, step: Step, { main, added }: Tests, place: 'before' 
   if (kind === 'irrelevant' || isLiteralRepeat) return []
   const obstacle = obstacleIn(plan, step)
   // Only its variables tell such a step from the job's command.
-  const names = isRepeat ? ` with ${Object.keys(step.env).join(', ')}` : ''
+  const names = isRepeat && hasOwnVariables ? ` with ${Object.keys(step.env).join(', ')}` : ''
   const summary = `"${summaryOf(script)}"${names}${folder && ` in ${folder}`}${obstacle ? `, because ${obstacle}` : ''}`
   const other = remark(`the workflow's step ${summary}`)
   if (condition === 'other-system' || (/^(pwsh|powershell|cmd)/.test(step.shell) && kind !== 'test')) return [other]
@@ -158,7 +161,8 @@ const noteOn = (plan: Plan, step: Step, { main, added }: Tests, place: 'before' 
   if (addsPackageSource(script) || installsPackages(script))
     return [action(`the workflow's step ${summary}; add the packages that the tests need to install.run, with their source`)]
   if (kind === 'unknown' && !isCovered) return [missing(`any tests of the unrecognized step ${summary}`, edits.run)]
-  const isNeeded = place === 'before' && kind === 'prepare' && !/GITHUB_(OUTPUT|STEP_SUMMARY)/.test(script)
+  const prepares = kind === 'prepare' || (kind === 'install' && /\bcd /.test(script)) || /\bsudo (?!rm )/.test(script)
+  const isNeeded = place === 'before' && prepares && !/GITHUB_(OUTPUT|STEP_SUMMARY)|systemctl/.test(script)
   return [isNeeded ? action(`the workflow's step ${summary}; if the tests need it, add it to jobs.test.run`) : other]
 }
 

@@ -1,7 +1,7 @@
 /** Reads the jobs of GitHub workflows, and ranks those that run tests. */
 import { actionNotes, type Actions, type InlinedStep, inlineSteps, mayRunTestAction, serviceOfAction } from './actions.ts'
 import { type Call, callsOf } from './calls.ts'
-import { independentParts, type Kind, kindOf } from './commands.ts'
+import { commandsOf, independentParts, type Kind, kindOf, mayRunTests, runsTests } from './commands.ts'
 import { testCalls } from './coverage.ts'
 import {
   chooseFromMatrix,
@@ -112,6 +112,10 @@ const matrixNotes = (matrix: Mapping, given: Mapping): Note[] => {
   return [selectsTests ? missing(others, edits.run) : remark(others)]
 }
 
+/** In a step that is named like a build or a check, an unrecognized program is taken for part of that. */
+const relevantCalls = (script: string, calls: Call[]): Call[] =>
+  commandsOf(script).some(mayRunTests) ? calls : calls.filter(({ command }) => runsTests(command) || !mayRunTests(command))
+
 /** A script's name may mislead: `npm run ci` can run the tests, and `npm run test:types` none. */
 const kindWith = (script: string, calls: Call[]): Kind => {
   const named = kindOf(script)
@@ -130,6 +134,8 @@ const readStep = (files: Files, step: Mapping, condition: Condition): Step[] => 
   const script = textOf(step['run'])
     .trim()
     .replaceAll(/ +--(shard|partition)[= ](\$\{\{.*?\}\}|[^\s;&|)])+/g, '')
+    // The official image has only one PHP, without a version in its name.
+    .replaceAll(/(?<=^|\s)php\d\.\d(?= )/g, 'php')
     // Rails can prepare the database and run the tests in one command.
     .replace(/^(.*\b(?:rails|rake))((?: db:\S+)+) (?=(?:test|spec)\b)/m, '$1$2\n$1 ')
   const shell = textOf(step['shell'])
@@ -140,7 +146,7 @@ const readStep = (files: Files, step: Mapping, condition: Condition): Step[] => 
     return {
       script: part,
       kind: kindWith(part, calls),
-      calls,
+      calls: relevantCalls(part, calls),
       folder,
       shell,
       env,

@@ -12,6 +12,7 @@ const rubyTooling = ({ read, paths }: Files): Tooling => {
   const hasTask = /TestTask\.(new|create)(?![( ]+[:"'](?!test\b))|task[( ]+(:test\b|test:)/.test(read('Rakefile') ?? '')
   const hasTests = has(/^test\/.*(_test|(test|spec)_(?!helper)\w+)\.rb$/)
   const hasSpecs = read('.rspec') !== null || (has(/^spec\/.*_spec\.rb$/) && !/minitest/.test(read('spec/spec_helper.rb') ?? ''))
+  const specSettings = ['.rspec', 'spec/spec_helper.rb', 'spec/rails_helper.rb'].map(read).join('\n')
   const suites = [
     ...(isRails && hasTests ? ['bin/rails test'] : []),
     ...(!isRails && hasTask && (hasTests || !hasSpecs) ? ['bundle exec rake test'] : []),
@@ -23,6 +24,7 @@ const rubyTooling = ({ read, paths }: Files): Tooling => {
     files: ['Gemfile', 'Gemfile.lock'],
     ...(isRails && { prepareDatabase: 'bin/rails db:test:prepare' }),
     test: suites.join('\n') || null,
+    reach: { skipped: /exclude[_-]pattern[ ="']+([\w/]+)/.exec(specSettings)?.slice(1) ?? [] },
     others: [
       ...(hasTests && hasSpecs && suites.length === 1 ? [{ tests: 'the tests in test/', command: 'bundle exec rake test' }] : []),
       ...(isRails && has(/^test\/system\/.*\.rb$/)
@@ -66,33 +68,42 @@ const rustTooling = ({ read }: Files): Tooling => {
     accepts: /^cargo install \w/,
     files: ['Cargo.toml', 'Cargo.lock'],
     test: 'cargo test --workspace',
+    reach: { sameTests: /^cargo (test|nextest run|llvm-cov|tarpaulin)\b(?!.*(feature|ignored|manifest-path))/ },
     covers: (folder) => [folder, folder.replace(/[^/]+$/, '*')].some((one) => members.includes(`"${one}"`)),
   }
 }
 
-const gradleTooling = ({ read, paths }: Files): Tooling => ({
-  install: './gradlew testClasses',
-  files: ['gradlew', 'build.gradle', 'build.gradle.kts'],
-  test: './gradlew test',
-  others: paths
-    .filter((path) => /\.gradle(\.kts)?$/.test(path) && /(register|task |creat).*\b(Test|JvmTestSuite)\b/.test(read(path) ?? ''))
-    .map((path) => ({
+const jvmLifecycle = /^(mvnw?|gradlew?)( (clean|test|check|build|package|verify|install))+$/
+
+const gradleTooling = ({ read, paths }: Files): Tooling => {
+  const withTasks = paths.filter(
+    (path) => /\.gradle(\.kts)?$/.test(path) && /(register|task |creat).*\b(Test|JvmTestSuite)\b/.test(read(path) ?? ''),
+  )
+  return {
+    install: './gradlew testClasses',
+    files: ['gradlew', 'build.gradle', 'build.gradle.kts'],
+    test: './gradlew test',
+    ...(withTasks.length === 0 && { reach: { sameTests: jvmLifecycle } }),
+    others: withTasks.map((path) => ({
       tests: `the further test tasks of ${path}`,
       command: './gradlew check',
       runBy: /^gradlew.* (check|build|\w+Test)\b/m,
     })),
-})
+  }
+}
 
 const javaTooling = (files: Files): Tooling => {
   const { read } = files
   const pom = read('pom.xml')
   if (pom === null) return gradleTooling(files)
+  const hasFailsafe = files.paths.some((path) => path.endsWith('pom.xml') && read(path)?.includes('failsafe'))
   const hasWrapper = read('mvnw') !== null
   const maven = `${hasWrapper ? './mvnw' : 'mvn'} --batch-mode`
   return {
     install: `${maven} test-compile`,
     files: ['pom.xml'],
-    test: `${maven} ${pom.includes('failsafe') ? 'verify' : 'test'}`,
+    test: `${maven} ${hasFailsafe ? 'verify' : 'test'}`,
+    reach: { sameTests: jvmLifecycle },
     covers: (folder) => pom.includes(`<module>${folder.split('/')[0]}</module>`),
     // Older wrappers take the image's value for an argument. Its entry point would unset it, but a box skips that.
     ...(hasWrapper && { env: { MAVEN_CONFIG: '' } }),

@@ -19,6 +19,16 @@ export interface Suite {
   runBy?: RegExp
 }
 
+/** Which tests the project's usual command runs. */
+export interface Reach {
+  /** The only folders that its runner searches. */
+  roots?: string[]
+  /** The folders that its runner's settings exclude. */
+  skipped?: string[]
+  /** Matches other commands that run the same tests. */
+  sameTests?: RegExp
+}
+
 export interface Tooling {
   /** The Debian packages that `setup` and `install` need. */
   packages?: string[]
@@ -43,8 +53,7 @@ export interface Tooling {
   covers?: (folder: string) => boolean
   /** `test` calls whichever packages of a workspace have a test script, which may not be the main tests. */
   isGuess?: boolean
-  /** The only folders in which `test` looks. */
-  roots?: string[]
+  reach?: Reach
   /** Starts the development server. */
   dev?: string
   env?: Record<string, string>

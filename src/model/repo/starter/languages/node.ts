@@ -1,6 +1,6 @@
 import { nodeManagerOf } from '../package-manager.ts'
-import { type Language, type Tooling, wholeFile } from './language.ts'
-import { manifestScripts, membersOf, testScript } from './scripts.ts'
+import { type Files, type Language, type Suite, type Tooling, wholeFile } from './language.ts'
+import { manifestScripts, membersOf, reachedScripts, testScript } from './scripts.ts'
 
 /** Runs the test script of each package that has one. */
 const workspaceTests: Record<string, string> = {
@@ -10,11 +10,20 @@ const workspaceTests: Record<string, string> = {
   bun: "bun run --filter '*' test",
 }
 
+/** Browser tests that have a configuration, but no test script. */
+const browserSuites = (files: Files, scripted: Suite[]): Suite[] => {
+  const called = scripted.flatMap(({ command }) => reachedScripts(files.read, command)).join('\n')
+  return ['cypress run', 'playwright test']
+    .map((command) => ({ command, tool: command.replace(/ .*/, '') }))
+    .filter(({ tool }) => files.paths.some((path) => path.startsWith(`${tool}.config.`)) && !called.includes(tool))
+    .map(({ command, tool }) => ({ tests: `the browser tests of ${tool}`, command: `npx ${command}`, runBy: new RegExp(tool) }))
+}
+
 export const node: Language = {
   name: 'JavaScript',
   manifests: ['package.json'],
   commands: /(?<![\w./-])(npm|npx|pnpm|yarn|bun|node)( |$)/m,
-  testFiles: /([.-](test|spec)|(^|\/)(test|(tests?|__tests__)\/.*))\.[cm]?[jt]sx?$/,
+  testFiles: /([._-](test|spec)|\.cy|(^|\/)(test|(tests?|__tests__)\/.*))\.[cm]?[jt]sx?$/,
   tool: 'node|nodejs',
   pins: [
     ['.nvmrc', wholeFile],
@@ -42,7 +51,7 @@ export const node: Language = {
       ...(scripts.has('dev') && { dev: `${name} run dev` }),
       isGuess,
       script,
-      others,
+      others: [...others, ...browserSuites(files, others)],
       notes,
     }
   },

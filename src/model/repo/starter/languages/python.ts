@@ -71,7 +71,12 @@ const tooling: Language['tooling'] = (files, { scripts }): Tooling => {
     [section(project, 'project.optional-dependencies'), section(read('setup.cfg'), 'options.extras_require'), read('setup.py')].join('\n'),
   )
   const testPaths = /^testpaths *=(.*(?:\n[ \t]+.*)*)/m.exec(pytestSettings(files))?.[1] ?? ''
-  const roots = test?.endsWith('pytest') ? (testPaths.match(/[\w./-]+/g) ?? []) : []
+  const ignored = Array.from(
+    pytestSettings(files).matchAll(/--ignore[= ]([\w./-]+)|^norecursedirs *=(.*)/gm),
+    ([, one, list]) => one ?? list,
+  )
+  const pathsIn = (text: string): string[] => text.match(/[\w./-]+/g) ?? []
+  const reach = { roots: pathsIn(testPaths), skipped: pathsIn(ignored.join(' ')), sameTests: /^(hatch (run )?(test|cov)|tox -e py[\d.]*)$/ }
   const used = pythonManagers.find(({ name }) => new RegExp(`^${name} (sync|install|run)`, 'm').test(scripts.join('\n')))
   const usesPip = scripts.some((script) => installsProject.test(bare(script)))
   const manager = used ?? (usesPip ? undefined : pythonManagers.find(({ lockfile }) => read(lockfile) !== null))
@@ -87,7 +92,7 @@ const tooling: Language['tooling'] = (files, { scripts }): Tooling => {
       accepts: pipInstall,
       files: [lockfile, ...manifests],
       test: test && `${name} run ${test}`,
-      roots,
+      reach,
     }
   }
   const lists = paths.filter((path) => requirements.test(path))
@@ -107,7 +112,7 @@ const tooling: Language['tooling'] = (files, { scripts }): Tooling => {
     ...(test?.endsWith('pytest') && { runner: 'pip install pytest' }),
     files: [...lists, ...paths.filter((path) => path.endsWith('.txt') && scripts.join().includes(path)), ...manifests],
     test,
-    roots,
+    reach,
   }
 }
 

@@ -101,7 +101,7 @@ export const testScript = (
   const others = [...scripts.keys()].filter(
     (one) =>
       /(^|[:_-])(test|e2e|integration)/.test(one) &&
-      !/watch|cov|debug|update|lint|build|clean|[:_-](ui|open|dev|headed|report|setup|install)$/.test(one) &&
+      !/watch|cov|debug|update|lint|build|clean|^(start|prepare|serve|setup)|[:_-](ui|open|dev|headed|report|setup|install)$/.test(one) &&
       one !== name &&
       !(isUsable && called.has(one)),
   )
