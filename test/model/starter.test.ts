@@ -39,10 +39,11 @@ it.each([
 it.each([
   ['npm run test:ci', 'npm test', 'complete'],
   ['npm run ci', 'npm test\nnpm run ci', 'complete'],
+  ['npm run test:seeded', 'npm test\nnpm run test:seeded', 'complete'],
   ['npm run test:api || true', 'npm test', 'partial'],
   ['npm run test:api -- --token ${{ secrets.TOKEN }}', 'npm test', 'partial'],
 ])('with services, the step "%s" gives the commands %j', (step, command, verdict) => {
-  const scripts = { test: 'jest', 'test:ci': 'jest --ci', ci: 'eslint . && mocha api' }
+  const scripts = { test: 'jest', 'test:ci': 'jest --ci', 'test:seeded': 'knex seed:run && jest', ci: 'eslint . && mocha api' }
   expect(plan({ 'package.json': manifest(scripts) }, { test: { services, steps: steps(step) } })).toMatchObject({ command, verdict })
 })
 

@@ -32,8 +32,8 @@ export const inlineSteps = (actions: Actions, context: Mapping, steps: Mapping[]
     const definition = mappingOf(folder === undefined ? undefined : actions.get(folder))
     const runs = mappingOf(definition['runs'])
     if (runs['using'] !== 'composite') return [{ step, conditions: [condition] }]
-    const defaults = Object.entries(mappingOf(definition['inputs'])).map(([name, input]) => [name, textOf(mappingOf(input)['default'])])
-    const inputs = { ...Object.fromEntries(defaults), ...variablesIn(step['with']) }
+    const defaults = Object.entries(mappingOf(definition['inputs'])).map(([name, input]) => [name, mappingOf(input)['default']])
+    const inputs = { ...variablesIn(Object.fromEntries(defaults)), ...variablesIn(step['with']) }
     const inner = { ...context, inputs, github: { action_path: `./${folder}` } }
     const own = listOf(fillAll(inner, runs['steps']))
       .map(mappingOf)

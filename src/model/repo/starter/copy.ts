@@ -4,8 +4,8 @@ import { maskText } from '../job-command.ts'
 import { runnerNeed } from './commands.ts'
 import { isLiteral, isSkipped } from './expressions.ts'
 import { addsPackageSource } from './packages.ts'
-import { copyVariables, namesOutsideDatabase, outsideDatabases } from './variables.ts'
-import type { Step, Variables } from './workflow.ts'
+import { copyVariables, namesOutsideDatabase, outsideDatabases, type Variables } from './variables.ts'
+import type { Step } from './workflow.ts'
 
 export const usesDatabase = /\bdb:|migrat|seed|ecto\.|doctrine:|alembic|knex|drizzle-kit|prisma db|psql|createdb|pg_isready|mysql/
 

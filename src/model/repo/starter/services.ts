@@ -3,8 +3,8 @@ import { mostServices, type Services } from '../../provision/services.ts'
 import { shellWords } from '../../prune/compose/shell-words.ts'
 import { isLiteral, listOf, type Mapping, mappingOf, textOf, variablesIn } from './expressions.ts'
 import { action, edits, missing, type Note, remark } from './notes.ts'
-import { outsideDatabases } from './variables.ts'
-import type { Job, Step, Variables } from './workflow.ts'
+import { outsideDatabases, type Variables } from './variables.ts'
+import type { Job, Step } from './workflow.ts'
 
 /** For a service that publishes several ports, or none. */
 const usualPorts = [
@@ -43,7 +43,7 @@ const readService = (name: string, service: Mapping) => {
   const check = options.find((_, at) => options[at - 1] === '--health-cmd') ?? ''
   const assignments = options.filter((_, at) => /^(-e|--env)$/.test(options[at - 1] ?? ''))
   const assigned = assignments.flatMap((word) => (word.includes('=') ? [word.split(/=(.*)/s, 2)] : []))
-  const env: Variables = { ...Object.fromEntries(assigned), ...variablesIn(service['env']) }
+  const env: Variables = { ...variablesIn(Object.fromEntries(assigned)), ...variablesIn(service['env']) }
   const dropped = [
     ...assignments.filter((word) => !word.includes('=')).map((word) => `the variable ${word}`),
     ...Object.keys(service).filter((key) => !['image', 'ports', 'env', 'options'].includes(key)),

@@ -13,8 +13,8 @@ import { isUnfit, reachedScripts } from './languages/scripts.ts'
 import { action, edits, missing, type Note, remark } from './notes.ts'
 import { addsPackageSource, clientsFor, installsFromAddedSources, installsPackages, needsOtherSource, packagesIn } from './packages.ts'
 import type { Entry, Project } from './project.ts'
-import { copyVariables, isServiceSetting, namesOutsideDatabase, outsideDatabases } from './variables.ts'
-import { type Job, type Step, testsOf, type Variables } from './workflow.ts'
+import { copyVariables, isServiceSetting, namesOutsideDatabase, outsideDatabases, type Variables } from './variables.ts'
+import { type Job, type Step, testsOf } from './workflow.ts'
 
 interface Plan {
   files: Files
@@ -55,7 +55,9 @@ const coverageOf = ({ files, project, toolings, entry }: Plan, added: Step[]): C
 const isEntry = (step: Step, plan: Plan): boolean => {
   if (step.kind !== 'test' || plan.entry.command === null) return false
   if (/\bmake /.test(step.script)) return step.folder === plan.project.folder && step.script === plan.entry.command
-  return coversCalls(coverageOf(plan, []), step.calls)
+  const own = callsOf(plan.files, plan.project.folder, plan.entry.command).map(({ command }) => command)
+  const preparesMore = step.calls.some(({ command }) => kindOf(command) === 'prepare' && !own.includes(command))
+  return !preparesMore && coversCalls(coverageOf(plan, []), step.calls)
 }
 
 const installsWith = (pattern: RegExp | undefined, step: Step): boolean => commandsOf(step.script).some((command) => pattern?.test(command))
@@ -64,11 +66,11 @@ const obstacleIn = ({ files, project, toolings, entry, job, services, hasApt }: 
   const obstacle = obstacleTo(step, job.env, services)
   if (obstacle !== null) return obstacle
   const read = (path: string): string | null => files.read(pathIn(step.folder, path))
-  const reached = step.kind === 'install' ? [] : reachedScripts(read, step.script)
+  const called = step.calls.map(({ command }) => command).join('\n')
+  const reached = step.kind === 'install' ? [] : [called, ...reachedScripts(read, step.script)]
   if (reached.some((script) => kindOf(script) === 'publish')) return 'it may publish'
   if (reached.some((script) => namesOutsideDatabase(script, services))) return 'it may use a database outside the box'
   if (step.kind === 'test' && reached.some(isUnfit)) return 'its script seems to watch, ignore failures or run a shard'
-  const called = step.calls.map(({ command }) => command).join('\n')
   const need = step.kind === 'test' ? runnerNeed(called) : undefined
   if (need) return `it needs ${need}`
   if (!hasApt && (step.kind === 'packages' || clientsFor(step.script).length > 0)) return "it needs Debian's packages"
@@ -158,9 +160,10 @@ const noteOn = (plan: Plan, step: Step, { main, added }: Tests, place: 'before' 
   const mayDiffer = kind === 'test' && !isSkipped(condition) && (hasOwnVariables || (plan.services.length > 0 && !isRepeat))
   if (hasTests && testCalls(calls).length > 0 && (!isCovered || mayDiffer)) return [missing(`the workflow's step ${summary}`, edits.run)]
   if (isSkipped(condition)) return [other]
+  if (kind === 'unknown' && !isCovered && !addsPackageSource(script))
+    return [missing(`any tests of the unrecognized step ${summary}`, edits.run)]
   if (addsPackageSource(script) || installsPackages(script))
     return [action(`the workflow's step ${summary}; add the packages that the tests need to install.run, with their source`)]
-  if (kind === 'unknown' && !isCovered) return [missing(`any tests of the unrecognized step ${summary}`, edits.run)]
   const prepares = kind === 'prepare' || (kind === 'install' && /\bcd /.test(script)) || /\bsudo (?!rm )/.test(script)
   const isNeeded = place === 'before' && prepares && !/GITHUB_(OUTPUT|STEP_SUMMARY)|systemctl/.test(script)
   return [isNeeded ? action(`the workflow's step ${summary}; if the tests need it, add it to jobs.test.run`) : other]

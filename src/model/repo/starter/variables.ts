@@ -1,7 +1,8 @@
 /** Decides which variables and addresses of a workflow may reach a box. */
 import { isLiteral, shardName } from './expressions.ts'
 import { action, missing, type Note, remark } from './notes.ts'
-import type { Variables } from './workflow.ts'
+
+export type Variables = Record<string, string>
 
 const databaseVariable =
   /(^|_)(DB|DATABASE|DATASOURCE|PG|POSTGRES(QL)?|MYSQL|MARIADB|MSSQL|MONGO(DB)?|REDIS|ELASTIC(SEARCH)?)(_\w*)?((?<!ROOT_)HOST(NAME|ADDR|S)?|SERVER|ADDR(ESS)?|UR[LI]|CONN(ECTION)?_?STR(ING)?)(_(?!AUTH|PORT|USER|PASS|VERSION|MODE|TIMEOUT|ID$)|$)|(?<!SENTRY_)DSN$/i

@@ -18,6 +18,7 @@ import {
 } from './expressions.ts'
 import type { Files } from './languages/language.ts'
 import { action, edits, missing, type Note, remark } from './notes.ts'
+import type { Variables } from './variables.ts'
 
 export interface Repository {
   files: Files
@@ -25,8 +26,6 @@ export interface Repository {
   workflows: ReadonlyMap<string, unknown>
   actions: Actions
 }
-
-export type Variables = Record<string, string>
 
 /** A workflow's step, or one of its commands if those are independent. */
 export interface Step {
