@@ -1,6 +1,6 @@
 /** `init --repo --provider docker`, `--env-from`, and who may choose a user or a service. */
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { applyRepoFile } from '../../src/cli/repo/defaults.ts'
