@@ -2,9 +2,10 @@
 import { quote, shellWord } from '../../../lib/shell-variables.ts'
 import { maskText } from '../job-command.ts'
 import { runnerNeed } from './commands.ts'
-import { isLiteral } from './expressions.ts'
-import { copyVariables, namesOutsideDatabase, outsideDatabases } from './variables.ts'
-import type { Step, Variables } from './workflow.ts'
+import { isLiteral, isSkipped } from './expressions.ts'
+import { addsPackageSource } from './packages.ts'
+import { copyVariables, namesOutsideDatabase, outsideDatabases, type Variables } from './variables.ts'
+import type { Step } from './workflow.ts'
 
 export const usesDatabase = /\bdb:|migrat|seed|ecto\.|doctrine:|alembic|knex|drizzle-kit|prisma db|psql|createdb|pg_isready|mysql/
 
@@ -14,11 +15,15 @@ export const obstacleTo = (step: Step, inherited: Variables, services: string[])
   const variables = { ...inherited, ...step.env }
   const { env } = copyVariables(variables, services)
   const missing = script.match(/(?<=\$\{?)\w+/g)?.find((name) => name in variables && !(name in env))
-  const outside = outsideDatabases(usesDatabase.test(script) ? variables : step.env, services)
+  const outside = outsideDatabases(
+    usesDatabase.test([script, ...step.calls.map(({ command }) => command)].join('\n')) ? variables : step.env,
+    services,
+  )
   const need = kind === 'packages' ? undefined : runnerNeed(script)
   if (kind === 'publish') return 'it may publish'
+  if (addsPackageSource(script)) return 'it adds a package source'
   if (namesOutsideDatabase(script, services) || (kind === 'prepare' && outside.length > 0)) return 'it may use a database outside the box'
-  if (step.condition === 'unmet' || (step.condition === 'unknown' && kind !== 'test')) return 'it has a condition'
+  if (isSkipped(step.condition) || (step.condition === 'unknown' && kind !== 'test')) return 'it has a condition'
   if (!isLiteral(script + folder)) return 'it has an expression'
   if (missing ?? need) return `it needs ${missing ?? need}`
   if (!/^(bash|sh|)$/.test(shell)) return `its shell is ${shell}`

@@ -1,8 +1,9 @@
 /** The known languages. */
+import { action } from '../notes.ts'
 import { type Files, type Language, type Tooling, wholeFile } from './language.ts'
 import { node } from './node.ts'
+import { php } from './php.ts'
 import { python } from './python.ts'
-import { manifestScripts, testScript } from './scripts.ts'
 
 const rubyTooling = ({ read, paths }: Files): Tooling => {
   const has = (pattern: RegExp): boolean => paths.some((path) => pattern.test(path))
@@ -11,6 +12,7 @@ const rubyTooling = ({ read, paths }: Files): Tooling => {
   const hasTask = /TestTask\.(new|create)(?![( ]+[:"'](?!test\b))|task[( ]+(:test\b|test:)/.test(read('Rakefile') ?? '')
   const hasTests = has(/^test\/.*(_test|(test|spec)_(?!helper)\w+)\.rb$/)
   const hasSpecs = read('.rspec') !== null || (has(/^spec\/.*_spec\.rb$/) && !/minitest/.test(read('spec/spec_helper.rb') ?? ''))
+  const specSettings = ['.rspec', 'spec/spec_helper.rb', 'spec/rails_helper.rb'].map(read).join('\n')
   const suites = [
     ...(isRails && hasTests ? ['bin/rails test'] : []),
     ...(!isRails && hasTask && (hasTests || !hasSpecs) ? ['bundle exec rake test'] : []),
@@ -22,10 +24,15 @@ const rubyTooling = ({ read, paths }: Files): Tooling => {
     files: ['Gemfile', 'Gemfile.lock'],
     ...(isRails && { prepareDatabase: 'bin/rails db:test:prepare' }),
     test: suites.join('\n') || null,
-    omitted: [
-      ...(hasTests && hasSpecs && suites.length === 1 ? ['the tests in test/'] : []),
-      ...(isRails && has(/^test\/system\/.*\.rb$/) ? ['the tests in test/system, which need a browser'] : []),
-      ...(has(/^features\/.*\.feature$/) ? ['the Cucumber tests in features/'] : []),
+    reach: { skipped: /exclude[_-]pattern[ ="']+([\w/]+)/.exec(specSettings)?.slice(1) ?? [] },
+    others: [
+      ...(hasTests && hasSpecs && suites.length === 1 ? [{ tests: 'the tests in test/', command: 'bundle exec rake test' }] : []),
+      ...(isRails && has(/^test\/system\/.*\.rb$/)
+        ? [{ tests: 'the browser tests in test/system', command: 'bin/rails test:system', runBy: /test[:/](system|all)/ }]
+        : []),
+      ...(has(/^features\/.*\.feature$/)
+        ? [{ tests: 'the Cucumber tests in features/', command: 'bundle exec cucumber', runBy: /cucumber/ }]
+        : []),
     ],
   }
 }
@@ -35,7 +42,9 @@ const goTooling = ({ read, paths }: Files): Tooling => {
   const constraints = paths
     .filter((path) => path.endsWith('_test.go'))
     .map((path) => /^\/\/(?:go:| \+)build (.*)/m.exec(read(path) ?? '')?.[1])
-  const tags = new Set(constraints.join(' ').match(/(?<![!\w.])(?!go1|linux|unix|darwin|windows|\w+bsd|amd64|arm64|cgo|ignore)[a-z]\w*/g))
+  const tags = new Set(
+    constraints.join(' ').match(/(?<![!\w.])(?!go1|linux|unix|darwin|windows|\w+bsd|amd64|arm64|cgo|race|ignore)[a-z]\w*/g),
+  )
   return {
     install: 'go mod download',
     replacedBy: /^go mod download/,
@@ -43,7 +52,11 @@ const goTooling = ({ read, paths }: Files): Tooling => {
     files: ['go.mod', 'go.sum', 'go.work'],
     test: `go test ${modules.map((folder) => `${folder}/...`).join(' ') || './...'}`,
     covers: (folder) => modules.includes(`./${folder}`),
-    omitted: tags.size > 0 ? [`the tests behind the build tags ${[...tags].join(', ')}`] : [],
+    others: [...tags].map((tag) => ({
+      tests: `the tests behind the build tag ${tag}`,
+      command: `go test -tags ${tag} ./...`,
+      runBy: new RegExp(`-tags.*\\b${tag}\\b`),
+    })),
   }
 }
 
@@ -55,45 +68,42 @@ const rustTooling = ({ read }: Files): Tooling => {
     accepts: /^cargo install \w/,
     files: ['Cargo.toml', 'Cargo.lock'],
     test: 'cargo test --workspace',
+    reach: { sameTests: /^cargo (test|nextest run|llvm-cov|tarpaulin)\b(?!.*(feature|ignored|manifest-path))/ },
     covers: (folder) => [folder, folder.replace(/[^/]+$/, '*')].some((one) => members.includes(`"${one}"`)),
   }
 }
 
-const phpTooling = ({ read, paths }: Files): Tooling => {
-  const manifest = read('composer.json') ?? ''
-  const { script, omitted } = testScript(manifestScripts(manifest), 'composer.json')
-  const runner = manifest.includes('"pestphp/pest"') ? 'pest' : 'phpunit'
-  const usual = paths.some((path) => /^phpunit\..*xml/.test(path)) ? `vendor/bin/${runner}` : null
+const jvmLifecycle = /^(mvnw?|gradlew?)( (clean|test|check|build|package|verify|install))+$/
+
+const gradleTooling = ({ read, paths }: Files): Tooling => {
+  const withTasks = paths.filter(
+    (path) => /\.gradle(\.kts)?$/.test(path) && /(register|task |creat).*\b(Test|JvmTestSuite)\b/.test(read(path) ?? ''),
+  )
   return {
-    install: 'composer install',
-    replacedBy: /^composer (install|update)/,
-    files: ['composer.json', 'composer.lock'],
-    test: script ? 'composer test' : usual,
-    script,
-    omitted,
-    gap: "the image has the latest PHP and few extensions, because PHP's own images lack Composer; name one that has what you need",
+    install: './gradlew testClasses',
+    files: ['gradlew', 'build.gradle', 'build.gradle.kts'],
+    test: './gradlew test',
+    ...(withTasks.length === 0 && { reach: { sameTests: jvmLifecycle } }),
+    others: withTasks.map((path) => ({
+      tests: `the further test tasks of ${path}`,
+      command: './gradlew check',
+      runBy: /^gradlew.* (check|build|\w+Test)\b/m,
+    })),
   }
 }
-
-const gradleTooling = ({ read, paths }: Files): Tooling => ({
-  install: './gradlew testClasses',
-  files: ['gradlew', 'build.gradle', 'build.gradle.kts'],
-  test: './gradlew test',
-  omitted: paths
-    .filter((path) => /\.gradle(\.kts)?$/.test(path) && /(register|task |creat).*\b(Test|JvmTestSuite)\b/.test(read(path) ?? ''))
-    .map((path) => `the further test tasks of ${path}`),
-})
 
 const javaTooling = (files: Files): Tooling => {
   const { read } = files
   const pom = read('pom.xml')
   if (pom === null) return gradleTooling(files)
+  const hasFailsafe = files.paths.some((path) => path.endsWith('pom.xml') && read(path)?.includes('failsafe'))
   const hasWrapper = read('mvnw') !== null
   const maven = `${hasWrapper ? './mvnw' : 'mvn'} --batch-mode`
   return {
     install: `${maven} test-compile`,
     files: ['pom.xml'],
-    test: `${maven} ${pom.includes('failsafe') ? 'verify' : 'test'}`,
+    test: `${maven} ${hasFailsafe ? 'verify' : 'test'}`,
+    reach: { sameTests: jvmLifecycle },
     covers: (folder) => pom.includes(`<module>${folder.split('/')[0]}</module>`),
     // Older wrappers take the image's value for an argument. Its entry point would unset it, but a box skips that.
     ...(hasWrapper && { env: { MAVEN_CONFIG: '' } }),
@@ -142,6 +152,7 @@ export const languages: Language[] = [
     manifests: ['Cargo.toml'],
     commands: /\bcargo /,
     testFiles: /\.rs$/,
+    testMark: /#\[(\w+::)?test\b/,
     tool: 'rust',
     pins: [
       ['rust-toolchain.toml', /channel *= *"(\d[\d.]*)/],
@@ -152,18 +163,7 @@ export const languages: Language[] = [
     image: (version = '1') => `rust:${version}`,
     tooling: rustTooling,
   },
-  {
-    name: 'PHP',
-    manifests: ['composer.json'],
-    commands: /(?<![\w.-])(php|phpunit|pest|composer)( |$)/m,
-    testFiles: /Test\.php$|\.phpt$/,
-    tool: 'composer',
-    pins: [],
-    input: 'composer-version',
-    supported: [],
-    image: (version = '2') => `composer:${version}`,
-    tooling: phpTooling,
-  },
+  php,
   {
     name: 'Java',
     manifests: ['pom.xml', 'gradlew'],
@@ -211,6 +211,10 @@ export const otherLanguage: Language = {
     install: '',
     files: [],
     test: null,
-    gap: 'the root has no manifest of a known language, such as package.json, so check the image and the job, and add any install yourself',
+    notes: [
+      action(
+        'the root has no manifest of a known language, such as package.json, so check the image and the job, and add any install yourself',
+      ),
+    ],
   }),
 }
