@@ -1,11 +1,12 @@
 /**
- * Bundles `dist/` into `dist/bundle/`, because loading several hundred small modules is most of a short command's time. The unbundled
- * files stay: the package exports them, and some run as programs of their own.
+ * Bundles `dist/`, because loading several hundred small modules is most of a short command's time: the command into `dist/command/`, and
+ * the library into `dist/bundle/` and `dist/commonjs/`. The unbundled files stay: the package exports them, and some run as programs.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join, relative } from 'node:path'
-import { build, type ChunkingContext, type Plugin } from 'rolldown'
+import { build, type ChunkingContext, type CodeSplittingOptions, type Plugin } from 'rolldown'
+import { Visitor } from 'rolldown/utils'
 import manifest from '../package.json' with { type: 'json' }
 import { providerNames } from '../src/providers/registry.ts'
 
@@ -15,22 +16,22 @@ const [dist, dir] = [join(root, 'dist'), join(root, 'dist/bundle')]
 /** Dependencies that commands load often. All others stay external. */
 const inlined = ['commander', 'kysely', 'typebox', 'yaml']
 
+const engine = ['leasing/direct/open.js', ...providerNames.map((name) => `providers/${name}/index.js`)]
+const transports = ['providers/process/enter.js', 'providers/ssh/enter.js']
+
 /** Each chunk has what its modules import statically and no earlier chunk has. Other code is split automatically. */
-const chunks = {
-  start: ['cli/main.js'],
-  client: ['cli/list.js', 'leasing/session.js'],
-  run: ['cli/run.js', 'providers/process/enter.js', 'providers/ssh/enter.js'],
-  engine: ['leasing/direct/open.js', ...providerNames.map((name) => `providers/${name}/index.js`)],
-}
-const chunkOf = new Map<string, string>()
-const assign = (id: string, chunk: string, context: ChunkingContext): void => {
-  if (chunkOf.has(id)) return
-  chunkOf.set(id, chunk)
-  for (const imported of context.getModuleInfo(id)?.importedIds ?? []) assign(imported, chunk, context)
-}
-const name = (id: string, context: ChunkingContext): string | null => {
-  for (const [chunk, files] of Object.entries(chunks)) for (const file of files) assign(join(dist, file), chunk, context)
-  return chunkOf.get(id) ?? null
+const splitInto = (chunks: Record<string, string[]>): CodeSplittingOptions => {
+  const chunkOf = new Map<string, string>()
+  const assign = (id: string, chunk: string, context: ChunkingContext): void => {
+    if (chunkOf.has(id)) return
+    chunkOf.set(id, chunk)
+    for (const imported of context.getModuleInfo(id)?.importedIds ?? []) assign(imported, chunk, context)
+  }
+  const name = (id: string, context: ChunkingContext): string | null => {
+    for (const [chunk, files] of Object.entries(chunks)) for (const file of files) assign(join(dist, file), chunk, context)
+    return chunkOf.get(id) ?? null
+  }
+  return { groups: [{ name, debugName: 'chunks' }], includeDependenciesRecursively: false }
 }
 
 const plugins: Plugin[] = [
@@ -68,17 +69,62 @@ const plugins: Plugin[] = [
     },
   },
 ]
+
+/** Cached code cannot use `import()`, so bin/chunks.cjs passes in `__import`. A `#!` line cannot be inside a function. */
+const forChunkLoader: Plugin = {
+  name: 'chunk-loader',
+  renderChunk(code) {
+    const starts: number[] = []
+    new Visitor({ ImportExpression: ({ start }) => void starts.push(start) }).visit(this.parse(code))
+    const parts = [0, ...starts].map((start, at) => code.slice(start, starts[at]))
+    return parts.join('__').replace(/^#!.*/, '')
+  },
+}
+
 const external = (id: string): boolean => !/^[./]/.test(id) && !isBuiltin(id) && !inlined.includes(id.split('/')[0] ?? '')
 
+// In each of these two bundles, a provider package shares its classes and its registry with the program.
+const provider = join(dist, 'plugin/index.js')
+
 await build({
-  // In one bundle, a provider package shares its classes and its registry with the program.
-  input: { main: join(dist, 'main.js'), box: join(dist, 'library/index.js'), provider: join(dist, 'plugin/index.js') },
+  input: { box: join(dist, 'library/index.js'), provider },
   platform: 'node',
   external,
   plugins,
   preserveEntrySignatures: 'allow-extension',
-  output: { dir, comments: false, codeSplitting: { groups: [{ name, debugName: 'commands' }], includeDependenciesRecursively: false } },
+  output: { dir, comments: false, codeSplitting: splitInto({ client: ['library/index.js'], transports, engine }) },
 })
+
+// CommonJS, because V8 can save the code of a script after it has run, but not that of an ES module. bin/chunks.cjs loads it.
+const command = await build({
+  input: { main: join(dist, 'main.js'), provider },
+  platform: 'node',
+  external,
+  plugins: [...plugins, forChunkLoader],
+  preserveEntrySignatures: 'allow-extension',
+  output: {
+    dir: join(dist, 'command'),
+    format: 'cjs',
+    strict: true,
+    postBanner: '(function (module, exports, require, __import, __filename) {',
+    postFooter: '})',
+    comments: false,
+    entryFileNames: '[name].cjs',
+    chunkFileNames: '[name]-[hash].cjs',
+    codeSplitting: splitInto({
+      start: ['cli/main.js'],
+      client: ['cli/list.js', 'leasing/session.js'],
+      run: ['cli/run.js', ...transports],
+      engine,
+    }),
+  },
+})
+const providerChunk = command.output.find((file) => file.fileName === 'provider.cjs')
+if (providerChunk?.type !== 'chunk') throw new Error('the command has no chunk provider.cjs')
+writeFileSync(
+  join(dist, 'command/provider.js'),
+  `import chunks from '../../bin/chunks.cjs'\nexport const { ${providerChunk.exports.join(', ')} } = chunks.loadChunk('provider.cjs')\n`,
+)
 
 // For loaders that cannot require an ES module, such as Jest's.
 await build({

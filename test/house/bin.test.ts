@@ -3,6 +3,7 @@ import {
   chmodSync,
   cpSync,
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -22,7 +23,7 @@ const bin = join(import.meta.dirname, '..', '..', 'bin')
 /** Prints its identity. With `hang` it keeps running. */
 const program = `
   const args = process.argv.slice(2)
-  console.log(JSON.stringify({ pid: process.pid, entry: process.argv[1], args, flags: process.execArgv, env: process.env.LEASEHOLD_NODE ?? null }))
+  console.log(JSON.stringify({ pid: process.pid, entry: import.meta.filename, args, flags: process.execArgv, env: process.env.LEASEHOLD_NODE ?? null }))
   if (args[0] === 'exit') process.exitCode = Number(args[1])
   if (args[0] === 'hang') setInterval(() => {}, 1_000)
 `
@@ -68,6 +69,9 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     write(path('node_modules', '.bin', '.keep'), '')
     symlinkSync(process.execPath, path('node_modules', '.bin', 'node'))
   }
+  /** Writes a chunk as the build does. */
+  const installed = (code = '', name = 'main.cjs'): void =>
+    write(path('dist', 'command', name), `(function (module, exports, require, __import, __filename) {\n${code}\n})`)
   const environment = (more: Record<string, string> = {}): NodeJS.ProcessEnv => ({
     PATH: `${join(here, 'path')}:/usr/bin:/bin`,
     XDG_CACHE_HOME: join(here, 'cache'),
@@ -160,10 +164,10 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
   })
 
   it('runs what was built in an installed package, on the Node in PATH', async () => {
-    write(path('dist', 'bundle', 'main.js'), program)
+    installed()
     fakeNode('v24.1.0')
     expect((await run(path('bin', 'leasehold'), ['list'])).stdout).toBe(
-      `${memory} --require ${path('bin', 'cache.cjs')} -- ${path('dist', 'bundle', 'main.js')} list\n`,
+      `${memory} --conditions=leasehold-command -- ${path('bin', 'installed.cjs')} list\n`,
     )
   })
 
@@ -172,10 +176,10 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     ['v23.0.0', '--disable-warning=ExperimentalWarning'],
     ['v26.0.0', ''],
   ])('accepts Node %s', async (version, flags) => {
-    write(path('dist', 'bundle', 'main.js'), program)
+    installed()
     fakeNode(version)
     expect((await run(path('bin', 'leasehold'), [])).stdout.trim()).toBe(
-      `${`${memory} ${flags}`.trim()} --require ${path('bin', 'cache.cjs')} -- ${path('dist', 'bundle', 'main.js')}`,
+      `${`${memory} ${flags}`.trim()} --conditions=leasehold-command -- ${path('bin', 'installed.cjs')}`,
     )
   })
 
@@ -187,13 +191,11 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     checkout()
     rmSync(path('node_modules', '.bin', 'node'))
     fakeNode(version)
-    expect((await run(path('bin', 'leasehold'), [])).stdout.trim()).toBe(
-      `${`${memory} ${flags}`.trim()} --require ${path('bin', 'cache.cjs')} -- ${path('src', 'main.ts')}`,
-    )
+    expect((await run(path('bin', 'leasehold'), [])).stdout.trim()).toBe(`${`${memory} ${flags}`.trim()} -- ${path('bin', 'checkout.cjs')}`)
   })
 
   it.each(['v20.0.0', 'v22.12.9', 'v9.9.9', 'nonsense'])('refuses Node %s with one line that says what to do', async (version) => {
-    write(path('dist', 'bundle', 'main.js'), program)
+    installed()
     fakeNode(version)
     const { code, stdout, stderr } = await run(path('bin', 'leasehold'), ['list'])
     expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
@@ -205,7 +207,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     ['v20.0.0', 'private'],
     ['v22.13.0', memory],
   ])('uses the private Node only if the one in PATH (%s) is too old', async (version, first) => {
-    write(path('dist', 'bundle', 'main.js'), program)
+    installed()
     write(path('runtime', 'bin', 'node'), '#!/bin/sh\necho private "$PATH"\n')
     chmodSync(path('runtime', 'bin', 'node'), 0o755)
     fakeNode(version)
@@ -215,7 +217,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
   })
 
   it('downloads the private Node on its first run only', async () => {
-    write(path('dist', 'bundle', 'main.js'), program)
+    installed()
     const runtime = path('runtime', 'bin')
     const download = `mkdir -p ${runtime}; printf '#!/bin/sh\\necho private' > ${runtime}/node; chmod +x ${runtime}/node; echo downloading >&2`
     write(join(here, 'old-node'), `#!/bin/sh\ncase $* in --version) echo v20.0.0 ;; *install-node.cjs) ${download} ;; esac\n`)
@@ -229,7 +231,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
 
   it('explains a package that was installed from git without its build', async () => {
     const { code, stderr } = await run(path('bin', 'leasehold'), [])
-    expect([code, stderr]).toEqual([1, expect.stringMatching(/dist\/bundle\/main\.js was not built: .*scripts enabled.*tarball/)])
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/dist\/command\/main\.cjs was not built: .*scripts enabled.*tarball/)])
   })
 
   it.each([
@@ -278,6 +280,82 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     chmodSync(compiled, 0o777)
     expect((await run(path('bin', 'leasehold'), ['a'])).code).toBe(0)
     expect(readdirSync(compiled)).toEqual([])
+  })
+
+  const onThisNode = () => environment({ LEASEHOLD_NODE: process.execPath })
+
+  it.each(['checkout', 'installed'])("ignores a broken package.json in the user's folder, but not its own (%s)", async (kind) => {
+    if (kind === 'checkout') checkout()
+    else installed("console.log('{}')")
+    write(join(here, 'package.json'), '{ "name": "app", }')
+    expect(await run(path('bin', 'leasehold'), [], onThisNode())).toMatchObject({ code: 0, stderr: '' })
+    write(path('bin', 'package.json'), '{ "type": "commonjs", }')
+    expect(await run(path('bin', 'leasehold'), [], onThisNode())).toMatchObject({ code: 1, stdout: '' })
+  })
+
+  it.each(['checkout', 'installed'])('fails with a stack trace that names its own broken file (%s)', async (kind) => {
+    const file = kind === 'checkout' ? path('src', 'main.ts') : path('dist', 'command', 'main.cjs')
+    if (kind === 'checkout') checkout()
+    installed("function broken() { throw new Error('bug') }; broken()")
+    if (kind === 'checkout') write(file, "\nfunction broken() { throw new Error('bug') }; broken()")
+    for (const _start of ['first', 'cached']) {
+      const { code, stderr } = await run(path('bin', 'leasehold'), [], onThisNode())
+      expect([code, stderr]).toEqual([1, expect.stringMatching(new RegExp(`at broken \\(.*${file}:2:`))])
+    }
+  })
+
+  describe("the installed command's code cache", () => {
+    const compiled = (): string => join(here, 'cache', 'leasehold', 'compiled')
+    const cacheFile = (): string => globSync(`${compiled()}/command-*/main.cjs`)[0]
+    const build = (word: string): void =>
+      installed(`function say() { return '${word}' }; __import('node:path').then(() => console.log(say(), globalThis.cache))`)
+    const start = async (): Promise<string> => {
+      const spy = `const vm = require('node:vm')
+        vm.Script = class extends vm.Script {
+          constructor(...words) {
+            super(...words)
+            globalThis.cache = { true: 'rejected', false: 'used', undefined: 'unused' }[this.cachedDataRejected]
+          }
+        }`
+      write(path('spy.cjs'), spy)
+      const result = await run(path('bin', 'leasehold'), [], { ...onThisNode(), NODE_OPTIONS: `--require ${path('spy.cjs')}` })
+      expect(result).toMatchObject({ code: 0, stderr: '' })
+      return result.stdout.trim()
+    }
+    beforeEach(() => build('one'))
+
+    it('is used by the next run, and no longer written once it has stopped growing', async () => {
+      expect([await start(), await start()]).toEqual(['one unused', 'one used'])
+      const { ino } = statSync(cacheFile())
+      expect([await start(), statSync(cacheFile()).ino]).toEqual(['one used', ino])
+    })
+
+    it('is not used for another source of the same length, and drops the files of an earlier version', async () => {
+      await start()
+      write(join(cacheFile(), '../earlier.cjs'), '')
+      build('two')
+      expect([await start(), await start()]).toEqual(['two unused', 'two used'])
+      expect(readdirSync(join(cacheFile(), '..'))).toEqual(['main.cjs'])
+    })
+
+    it('is replaced if it is damaged', async () => {
+      await start()
+      const bytes = readFileSync(cacheFile())
+      for (const damaged of [bytes.subarray(0, 2), bytes.with(-20, bytes.at(-20) ^ 1)]) {
+        writeFileSync(cacheFile(), damaged)
+        expect(await start()).toBe('one unused')
+      }
+      expect(await start()).toBe('one used')
+    })
+
+    it('is not used in a folder that others may write to, and is not needed', async () => {
+      await start()
+      chmodSync(compiled(), 0o777)
+      expect(await start()).toBe('one unused')
+      rmSync(join(here, 'cache'), { recursive: true })
+      write(join(here, 'cache'), '')
+      expect(await start()).toBe('one unused')
+    })
   })
 
   it('is valid sh to its end, although sh never gets there', async () => {

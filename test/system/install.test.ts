@@ -103,11 +103,12 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
     })
   })
 
-  it('loads the engine only for a run in direct mode', async () => {
+  it('loads and caches the engine only for a run in direct mode', async () => {
     const { settings } = await serve('lean-data')
-    const loaded = (flag: string) => sh(project(), `NODE_DEBUG=esm node_modules/.bin/leasehold run ${flag} -- true 2>&1`, settings)
-    expect(await loaded('')).not.toContain('/bundle/engine-')
-    expect(await loaded('--direct')).toContain('/bundle/engine-')
+    const script = 'node_modules/.bin/leasehold run $FLAG -- true; ls "$XDG_CACHE_HOME"/leasehold/compiled/command-*'
+    const cached = (FLAG: string) => sh(project(), script, { ...settings, FLAG, XDG_CACHE_HOME: project(`cache${FLAG}`) })
+    expect(await cached('')).not.toContain('engine-')
+    expect(await cached('--direct')).toContain('engine-')
   })
 
   it('has a client that type-checks in a strict TypeScript project and leases a box', async () => {
@@ -232,6 +233,18 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
       node_modules/.bin/leasehold backend add files --provider file --set folder="$PWD/boxes" --config files.yml
       node_modules/.bin/leasehold backend test files --config files.yml`
     expect(await sh(project(), script, { LEASEHOLD_DATA: project('package-data') })).toMatch(/ok +verify/)
+  })
+
+  it('gives a provider package the same modules as the command, with every export', async () => {
+    const probe = `import * as api from 'leasehold/provider'
+      import chunks from './node_modules/leasehold/bin/chunks.cjs'
+      console.log(api.CloudError === chunks.loadChunk('provider.cjs').CloudError, Object.keys(api).join())`
+    writeFileSync(project('probe.mjs'), probe)
+    const names = await sh(project(), `"$NODE" -e 'import("leasehold/provider").then((api) => console.log(Object.keys(api).join()))'`, {
+      NODE: process.execPath,
+    })
+    const script = 'LEASEHOLD_PROVIDER_PACKAGES="$PWD/probe.mjs" node_modules/.bin/leasehold list 2> /dev/null || true'
+    expect(await sh(project(), script)).toBe(`true ${names}`)
   })
 
   it("does not shadow the user's Node.js", () => {

@@ -1,0 +1,2 @@
+/** Starts the installed command. */
+require('./chunks.cjs').loadChunk('main.cjs')
