@@ -1,5 +1,10 @@
-/** What one checkout has sent to one box. Every hash in it was computed on this machine, so it can justify a change to the checkout. */
-import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+/**
+ * What one checkout has sent to one box. Every hash in it was computed on this machine, so it can justify a change to the checkout.
+ *
+ * The file's first line is a whole record as JSON. A large record is not rewritten for a small change: each further line has the rows
+ * that were removed or changed, and all other fields.
+ */
+import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
@@ -43,30 +48,111 @@ type Row = [
   changedAt?: string | null | undefined,
 ]
 
-/** @param earlier the one record that versions up to 0.3 kept for all checkouts, which has only the rows. A sync deletes it, so it is the newer one if it exists */
-export const readRecord = (file: string, earlier = file): SyncRecord => {
-  const found = [earlier, file].find((one) => existsSync(one))
-  return parseRecord(found === undefined ? [] : JSON.parse(readFileSync(found, 'utf8')))
+type Stored = Omit<SyncRecord, 'sent'> & { rows: Row[]; removed?: string[] }
+
+/** What a file had when it was last read or written. */
+interface Snapshot {
+  version: string
+  rows: Row[]
+  /** How many more characters may be appended before the file is rewritten. */
+  room: number
 }
 
-export const parseRecord = (json: unknown): SyncRecord => {
-  const stored = json as Row[] | { rows: Row[] }
-  const { rows, ...rest } = Array.isArray(stored) ? { rows: stored } : stored
-  const sent = new Map<string, Sent>()
+/** By the `sent` of a large record. */
+const snapshots = new WeakMap<SyncRecord['sent'], Snapshot>()
+
+/** In characters. Rewriting a smaller record is as fast as appending to it. */
+const largeRecord = 250_000
+const mostAppendedShare = 0.1
+
+/** Differs after every write. @throws if the file is missing */
+export const recordVersion = (file: string): string => {
+  const { ino, size, ctimeNs } = statSync(file, { bigint: true })
+  return `${ino} ${size} ${ctimeNs}`
+}
+
+const rowsOf = (sent: SyncRecord['sent']): Row[] => {
+  const rows: Row[] = []
+  sent.forEach((one, path) => rows.push([path, one.version, one.hash, one.signature, one.modifiedMs, one.installed, one.changedAt]))
+  return rows
+}
+
+const addRows = (sent: SyncRecord['sent'], rows: readonly Row[]): void =>
   // Destructuring each row is slow in code that is not optimised yet.
   rows.forEach((row) => {
     const signature = row[3] === undefined ? '' : row[3]
     const installed = row[5] ?? undefined
     sent.set(row[0], { version: row[1], hash: row[2] ?? '', signature, modifiedMs: row[4], installed, changedAt: row[6] ?? undefined })
   })
+
+/** @param earlier the one record that versions up to 0.3 kept for all checkouts, which has only the rows. A sync deletes it, so it is the newer one if it exists */
+export const readRecord = (file: string, earlier = file): SyncRecord => {
+  const found = [earlier, file].find((one) => existsSync(one))
+  if (found === undefined) return parseRecord([])
+  const version = recordVersion(found)
+  const text = readFileSync(found, 'utf8')
+  const [first = '', ...appended] = text.trimEnd().split('\n')
+  let record = parseRecord(JSON.parse(first))
+  const { sent } = record
+  for (const [at, line] of appended.entries()) {
+    let change: Stored
+    try {
+      change = JSON.parse(line) as Stored
+    } catch (error) {
+      if (at < appended.length - 1) throw error
+      // An append was interrupted, and counts as not made. Without a snapshot, the next write replaces the file.
+      return record
+    }
+    const { rows, removed = [], ...rest } = change
+    for (const path of removed) sent.delete(path)
+    addRows(sent, rows)
+    record = { ...rest, sent }
+  }
+  const room = first.length * mostAppendedShare - (text.length - first.length)
+  if (first.length >= largeRecord) snapshots.set(sent, { version, rows: rowsOf(sent), room })
+  return record
+}
+
+export const parseRecord = (json: unknown): SyncRecord => {
+  const stored = json as Row[] | { rows: Row[] }
+  const { rows, ...rest } = Array.isArray(stored) ? { rows: stored } : stored
+  const sent = new Map<string, Sent>()
+  addRows(sent, rows)
   const lists = { history: [], replacements: [], excludes: [], foreign: [], installedFiles: [], copiedFiles: [], savedCommits: [] }
   return { checkout: hex(8), listRows: 0, ...lists, ...rest, sent }
 }
 
-export const writeRecord = (file: string, { sent, ...rest }: SyncRecord): void => {
+/** Both lists usually have the same order, which spares a lookup for each row. A row that is out of order is removed and added again. */
+const changesOf = (before: readonly Row[], after: readonly Row[]): Pick<Stored, 'rows' | 'removed'> => {
+  const removed: string[] = []
   const rows: Row[] = []
-  sent.forEach((one, path) => rows.push([path, one.version, one.hash, one.signature, one.modifiedMs, one.installed, one.changedAt]))
-  replaceFile(file, JSON.stringify({ ...rest, rows }))
+  let next = 0
+  for (const old of before) {
+    const row = after[next]
+    if (row?.[0] === old[0]) {
+      next += 1
+      if (row.some((value, at) => value !== old[at])) rows.push(row)
+    } else removed.push(old[0])
+  }
+  return { removed, rows: rows.concat(after.slice(next)) }
+}
+
+/** Call it under the record's lock. */
+export const writeRecord = (file: string, { sent, ...rest }: SyncRecord): void => {
+  const rows = rowsOf(sent)
+  const snapshot = snapshots.get(sent)
+  snapshots.delete(sent)
+  if (snapshot && existsSync(file) && snapshot.version === recordVersion(file)) {
+    const line = `\n${JSON.stringify({ ...rest, ...changesOf(snapshot.rows, rows) })}`
+    if (line.length <= snapshot.room) {
+      appendFileSync(file, line, { flush: true })
+      snapshots.set(sent, { version: recordVersion(file), rows, room: snapshot.room - line.length })
+      return
+    }
+  }
+  const text = JSON.stringify({ ...rest, rows })
+  replaceFile(file, text)
+  if (text.length >= largeRecord) snapshots.set(sent, { version: recordVersion(file), rows, room: text.length * mostAppendedShare })
 }
 
 const pollMs = 25

@@ -1,5 +1,5 @@
 /** One step of a watch: sends those of some paths that have changed at home, through the ordinary sync. */
-import { lstatSync, statSync } from 'node:fs'
+import { lstatSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import type { Head } from '../../model/repo/return-check.ts'
 import { wereReplacedSince } from '../../model/repo/sharing.ts'
@@ -12,7 +12,7 @@ import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import { byteSize, rereadWorkTree, type WorkTree } from '../transfer/work-tree.ts'
 import { readHead } from '../tree/head.ts'
 import { pairingOf } from '../tree/pairing.ts'
-import { readRecord, type SyncRecord } from '../tree/record.ts'
+import { readRecord, recordVersion, type SyncRecord } from '../tree/record.ts'
 import { startSession, type SyncSession } from '../tree/session.ts'
 import { changedAtHome } from '../tree/survey.ts'
 import { syncTree } from '../tree/sync.ts'
@@ -56,13 +56,9 @@ export interface Sender {
 /** Parsing a large record takes longer than sending one file, so it is kept for as long as its file is the same. */
 const cacheRecord = (file: string): { read(): SyncRecord; forget(): void; keep(record: SyncRecord): void } => {
   let cached: { record: SyncRecord; version: string } | undefined
-  const versionOf = (): string => {
-    const { ino, size, ctimeNs } = statSync(file, { bigint: true })
-    return `${ino} ${size} ${ctimeNs}`
-  }
   return {
     read() {
-      const version = versionOf()
+      const version = recordVersion(file)
       if (cached?.version !== version) cached = { version, record: readRecord(file) }
       return cached.record
     },
@@ -70,7 +66,7 @@ const cacheRecord = (file: string): { read(): SyncRecord; forget(): void; keep(r
       cached = undefined
     },
     keep(record) {
-      cached = { record, version: versionOf() }
+      cached = { record, version: recordVersion(file) }
     },
   }
 }
