@@ -62,6 +62,22 @@ describe('make in the box', () => {
     expect(make()).toBe('')
   })
 
+  it('searches the box for files from the future once, and again only if it finds one', async () => {
+    sh(
+      root,
+      `mkdir bin; printf '#!/bin/sh\\nsleep 0.05; echo >> ${root}/searches; exec %s "$@"' "$(command -v find)" > bin/find; chmod +x bin/find`,
+    )
+    box = localBox(there, { PATH: `${root}/bin:${process.env.PATH}` })
+    const searches = async (edit) => {
+      sh(root, `: > searches; echo ${edit} > here/in`)
+      await sync()
+      return fs.readFileSync(join(root, 'searches')).length
+    }
+    expect(await searches('second')).toBe(1)
+    sh(there, 'touch -d tomorrow out')
+    expect(await searches('the third')).toBe(3)
+  })
+
   it('rebuilds from a file that was written again with the same content, without sending it', async () => {
     sh(here, 'rm in; echo one > in')
     expect([(await sync()).summary, make()]).toEqual([expect.stringContaining('synced 0 files'), 'one'])

@@ -16,9 +16,9 @@ export const chooseCompression = ({ isLocal }: Shell, listed: string): Compressi
   return listed.includes('gzip') ? 'gzip' : 'none'
 }
 
-/** Shell functions that apply the `Compression` in `$format`. */
+/** Shell functions that apply the `Compression` in `$format`. `unpack` replaces its shell, so it must be followed by a pipe. */
 export const compressionFunctions = `pack() { if [ "$format" = none ]; then cat; else "$format" -1c; fi; }
-unpack() { if [ "$format" = none ]; then cat; else "$format" -dc; fi; }`
+unpack() { if [ "$format" = none ]; then exec cat; else exec "$format" -dc; fi; }`
 
 const chunkSize = 256 * 1024
 

@@ -11,20 +11,20 @@ set -- "$first_place" "$second_place"
 . ./users.sh
 . ./inodes.sh
 
-# No path contains `//`, so that ends a signature even if a name has line breaks.
+# No path contains `//`, so that ends a signature even if a name has line breaks. Functions with `exec` need a subshell.
 if stat -c %s / > /dev/null 2>&1; then
   stat="stat -c '%f %s %y %n//'"
   ctimes() { xargs -0 stat -c '%z %n//'; }
-  listing() { xargs -0 stat -c '%f %s %y %n//%z' . 2> /dev/null; }
+  listing() { exec xargs -0 stat -c '%f %s %y %n//%z' . 2> /dev/null; }
 else
   stat="stat -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//'"
   ctimes() { xargs -0 stat -f '%Fc %N//'; }
-  listing() { xargs -0 stat -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//%Fc' . 2> /dev/null; }
+  listing() { exec xargs -0 stat -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//%Fc' . 2> /dev/null; }
 fi
 # These read names on stdin. Each batch of `listing` and `signatures` begins with the working folder, which shows that stat works.
 signatures() { eval "xargs -0 $stat ." 2> /dev/null; }
 # Some builds of BusyBox's xargs read parts of a regular file twice, so this list goes through a pipe.
-existing() { cat | eval "xargs -0 $stat" 2> /dev/null; }
+existing() { cat | eval "exec xargs -0 $stat" 2> /dev/null; }
 children() {
   xargs -0 sh -c 'for folder; do [ -h "$folder" ] || [ ! -d "$folder" ] || printf "%s\0" "$folder"; done' sh |
     xargs -0 sh -c '[ $# = 0 ] || find "$@" -mindepth 1 -maxdepth 1 -exec '"$stat"' {} +' sh
@@ -45,7 +45,9 @@ answer() {
     readlink) checked xargs -0 -n 1 readlink ;;
   esac
 }
-newer_than() { find . -name node_modules -prune -o -name .git -prune -o -type f -newer "$1" "$2" 2> /dev/null; }
+newer_than() {
+  exec find . -name node_modules -prune -o -name .git -prune -o -name "$stage" -prune -o -type f -newer "$1" "$2" 2> /dev/null
+}
 
 # Each name on stdin begins with a letter for its step.
 remove() {
@@ -88,7 +90,8 @@ save_edits() {
 # Files from the future are set to the present. The second mark spares files that are being written.
 settle_clock() {
   future=
-  [ -z "$newer" ] || future=$(newer_than "$stage/began" -print0 |
+  wait
+  [ ! -s "$stage/newer" ] || future=$(newer_than "$stage/began" -print0 |
     xargs -0 sh -c '[ $# = 0 ] || { touch "$0.now"; find "$@" -newer "$0.now" -exec touch -c -r "$0" {} + -print; }' "$stage/began" 2> /dev/null)
   [ -z "$future" ] || second=$(date +%s)
   while [ "$second" != none ] && [ "$(date +%s)" = "$second" ]; do sleep 0.03 2> /dev/null || sleep 1; done
@@ -131,15 +134,15 @@ apply() {
 await_ending_commands
 _lh_take_turn .leasehold-sync || exit
 stage=$_lh_turn installed=
-unset newer
-# A sync of a few paths does not search the tree for files from the future.
-[ "$role" != partial ] || newer=''
 forget_links
 watched=
 [ ! -d "$links" ] || watched=yes
 { echo '*' > "$stage/.gitignore"; } 2> /dev/null
+# The search for files from the future runs while both sides list their files, and usually finds none. A sync of a few paths has no search.
+if [ "$role" != partial ]; then { newer_than "$stage/.gitignore" -print > "$stage/newer" & } 2> /dev/null; fi
 [ ! -f .leasehold-install/done ] || installed=yes
-printf '%s\0' "$(list_compressors)" "$(date '+%s %Y-%m-%d %H:%M:%S')" "$installed" "$PWD" "$LEASEHOLD_WORKDIR" "$LEASEHOLD_IMAGE_WORKDIR" "$run/command" "$watched"
+list_compressors
+printf '%s\0' '' "$(date '+%s %Y-%m-%d %H:%M:%S')" "$installed" "$PWD" "$LEASEHOLD_WORKDIR" "$LEASEHOLD_IMAGE_WORKDIR" "$run/command" "$watched"
 for file in .leasehold-install/done .leasehold-install/pending; do
   [ ! -f "$file" ] || while IFS= read -r line; do printf '%s\n' "$line"; done < "$file"
 done 2> /dev/null
@@ -149,13 +152,14 @@ printf %s "$mark"
 while read -r request format size second moved archive || exit; do
   case $request in apply | end | leave) break ;; esac
   { echo >> "$stage/progress"; } 2> /dev/null
-  if [ "$format" = none ] || command -v gzip > /dev/null; then head -c "$size" | unpack | answer | pack; else head -c "$size" > /dev/null; fi
+  if [ "$format" = none ]; then head -c "$size" | (answer)
+  elif command -v gzip > /dev/null; then head -c "$size" | unpack | answer | pack
+  else head -c "$size" > /dev/null; fi
   printf %s "$mark"
-  # This search for files from the future runs while the listing is on its way, and usually finds none.
-  [ "$request" != list ] || : "${newer=$(newer_than "$stage/.gitignore" -print)}"
 done
 [ "$request" != apply ] || apply || exit
 [ "$request" = leave ] || [ "$kind" = none ] || register_run
+wait
 rm -rf "$stage"
 printf %s "$mark"
 if [ "$request" = leave ] || [ "$kind" != none ]; then follow_run; fi
