@@ -87,9 +87,12 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   const { flags } = defaulted
   const options = readRunOptions(defaulted, purpose, cli.io)
   const folder = options.startFolder ?? cli.io.folder
-  // Bad input must not cost a box. With an existing one, the work tree is read during the sync.
-  if (options.id === undefined && options.sync)
-    options.sync.checked = await checkSync({ folder, environment: cli.io.environment }, options.sync)
+  // Bad input must not cost a box. With an existing one, the work tree is read while the box lists its files.
+  const checkTree = async (): Promise<void> => {
+    if (options.sync) options.sync.checked = await checkSync({ folder, environment: cli.io.environment }, options.sync)
+  }
+  const mayReuse = Boolean(flags['reuse']) && options.sync !== null && options.words.length > 0
+  if (options.id === undefined && !mayReuse) await checkTree()
   if (options.ports) await (await import('../box/ports/index.ts')).checkExactPorts(options.ports.named)
   const session = await cli.session(flags).catch(ownFailure)
   const holder = holderOf(cli, session, flags, folder)
@@ -108,6 +111,7 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
           intent,
           isForCommand: true,
           installs: options.install !== undefined,
+          beforeCreate: mayReuse ? checkTree : undefined,
           signal: interrupts.abortOnNext(),
         })
       : findLease(holder, options.id, purpose))

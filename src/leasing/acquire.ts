@@ -25,6 +25,8 @@ export interface AcquireOptions {
   installs?: boolean
   /** The request's image, if the user named it and not a repository's file. */
   usersImage?: string | undefined
+  /** Validates input that must not cost a box. Direct mode skips it if the reuse name has a running box. */
+  beforeCreate?: (() => Promise<void>) | undefined
   /** Cancels the create, which then throws the signal's reason. */
   signal: AbortSignal
   /** Called about once a second with the provider's current step. */

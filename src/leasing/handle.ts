@@ -14,7 +14,7 @@ import { type Collector, collectorOf } from './mode.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
 import { type Acquired, type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
 import { reportEarlierEdits } from './unreturned.ts'
-import { reportNewVariant, resolveThisTree, type TreeRequest, withTreeName } from './work-tree.ts'
+import { hasRunningBox, reportNewVariant, resolveThisTree, type TreeRequest, withTreeName } from './work-tree.ts'
 
 export interface Extension {
   bySeconds: number
@@ -129,6 +129,7 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
 export const acquireLease = async (holder: Holder, given: TreeRequest, options: AcquireOptions): Promise<LeaseHandle> => {
   const request = await withTreeName(holder, given)
   const createAgain = (signal: AbortSignal): Promise<Created> => createLease(holder, request, { ...options, fixedID: null, signal })
+  if (options.beforeCreate && !(await hasRunningBox(holder, request))) await options.beforeCreate()
   const created = await createLease(holder, request, options)
   // A failed explanation must not lose the new lease.
   if (request.reuse !== given.reuse && !created.reused) await reportNewVariant(holder, created.lease, options.installs).catch(() => {})

@@ -11,6 +11,7 @@ import { hex } from '../lib/ids.ts'
 import { differingAspects, forAllBranches, isSharedByBranches, thisTree, treeName, treePrefix } from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
+import { isOverdue } from './mode.ts'
 
 /** Of several callers that create the id at once, the first link wins. */
 const computerId = (data: string): string => {
@@ -87,6 +88,13 @@ export const namedLease = async (
 ): Promise<LeaseView | undefined> => {
   const [lease] = (await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { reuse, project: settings.project.value } })).leases
   return lease?.reuse === reuse ? lease : undefined
+}
+
+/** Whether the request will most likely reuse a box. A coordinator is not asked, because that takes as long as the answer saves. */
+export const hasRunningBox = async (holder: Holder, { reuse }: LeaseRequest): Promise<boolean> => {
+  if (!holder.direct || reuse === undefined) return false
+  const lease = await namedLease(holder, reuse)
+  return lease?.state === 'active' && !isOverdue(holder, lease)
 }
 
 /** The live leases of all this work tree's variants. */

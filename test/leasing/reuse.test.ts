@@ -24,6 +24,17 @@ describe.each(['direct', 'brokered'])('a reused box, %s', (mode) => {
     expect(await last.release()).toEqual({ deleted: true })
   })
 
+  it('costs no box if the tree is too large, and keeps a running one', async () => {
+    const run = (limit) => world.cli(['run', '--reuse', 'sized', '--sync', '--sync-limit', limit, '--', 'true'])
+    const named = async () => (await world.json('list')).filter(({ reuse }) => reuse === 'sized')
+    const refused = { status: 2, err: expect.stringContaining('above the limit') }
+    world.write({ large: 'x'.repeat(2000) })
+    expect([await run('1kB'), await named()]).toMatchObject([refused, []])
+    expect((await run('1MB')).status).toBe(0)
+    expect([await run('1kB'), await named()]).toMatchObject([refused, [{ state: 'active' }]])
+    await world.cli(['stop', '--reuse', 'sized'])
+  })
+
   it("warns of a download from an earlier run, refuses another repository's caller, and is stopped by its name", async () => {
     const run = (script, more?) => world.cli(['run', '--reuse', 'dev', '--download', 'out', '--', 'sh', '-c', script], more)
     expect(await run('mkdir out; touch out/old out/new')).toMatchObject({ status: 0, err: expect.not.stringContaining('warning') })

@@ -2,7 +2,7 @@
 import { constants, existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
 import { join, relative } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { parentOf } from '../../model/repo/sync.ts'
+import { isChildOf, parentOf } from '../../model/repo/sync.ts'
 import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
 import { type Git, gitIn, withoutRepository } from './git.ts'
@@ -42,7 +42,8 @@ const millis = (ms: number): number => ms & 0x3fff_ffff
 export const localFile = ({ size, ino, mode, ctimeMs, mtimeMs }: Stats, nowMs: number): LocalFile => ({
   size,
   modifiedMs: (mode & constants.S_IFMT) === constants.S_IFLNK ? null : mtimeMs,
-  version: nowMs - ctimeMs < resolutionMs ? '' : `${ino} ${size} ${millis(ctimeMs)} ${millis(mtimeMs)}`,
+  // A template would keep its seven parts in memory, for every file.
+  version: nowMs - ctimeMs < resolutionMs ? '' : [ino, size, millis(ctimeMs), millis(mtimeMs)].join(' '),
 })
 
 /** The patterns as a repository at `below` reads them. One with a slash before its end is relative to the outer root. */
@@ -80,7 +81,7 @@ const listFiles = async (tree: WorkTree, below: string, env: Environment, only: 
       if (excluded.size > 0 && excluded.has(line.slice(2))) continue
       const path = below + line.slice(2, line.endsWith('/') ? -1 : undefined)
       // Git still lists the tracked files of a folder that was replaced by a link.
-      if (path.lastIndexOf('/') !== parent.length || !path.startsWith(parent)) parent = parentOf(path)
+      if (!isChildOf(path, parent)) parent = parentOf(path)
       const stat = isFolder(parent) ? statOf(path) : undefined
       if (stat?.isFile() || stat?.isSymbolicLink()) tree.files.set(path, localFile(stat, nowMs))
       else if (stat === undefined && path.includes('\uFFFD'))

@@ -61,13 +61,19 @@ export type SyncPlan = ({ kind: 'go' } & SyncSteps) | { kind: 'blocked'; by: str
 /** `a/b/c` gives `a/b`, and `a` gives the empty path. */
 export const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')))
 
+/** The same as comparing `parentOf`, but much faster. */
+export const isChildOf = (path: string, folder: string): boolean => {
+  if (folder === '') return !path.includes('/')
+  return path[folder.length] === '/' && path.indexOf('/', folder.length + 1) === -1 && path.indexOf(folder) === 0
+}
+
 /** All the folders above these paths. */
 export const foldersOf = (paths: Iterable<string>): Set<string> => {
   const folders = new Set<string>()
   let last = ''
   for (const path of paths) {
     // Most paths share the folder of the one before.
-    if (path.lastIndexOf('/') === last.length && path.startsWith(last)) continue
+    if (isChildOf(path, last)) continue
     for (let at = (last = parentOf(path)); at !== '' && !folders.has(at); at = parentOf(at)) folders.add(at)
   }
   return folders
