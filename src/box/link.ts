@@ -17,6 +17,7 @@ import type { Access } from '../model/wire/index.ts'
 import { channelOf, followChild, signalSession } from './local-command.ts'
 import type { Shell } from './script.ts'
 import { type EnterOptions, isProcessBox, type LocalCommand, type Transport } from './transport.ts'
+import { historyFile } from './tree/box-list.ts'
 
 export interface StartOptions extends Omit<CommandSpec, 'folder'> {
   /** Below the working folder, or absolute. */
@@ -70,7 +71,7 @@ export const createLink = (transport: Transport, access: Access, options: EnterO
       return { child: transport.spawnInBox(place, words, all) }
     })
   const remoteCommands = (): Commands | undefined => {
-    commands ??= entering(() => transport.commands?.(access, options))
+    commands ??= entering(() => transport.commands?.(access, { ...options, endFile: folderOf(historyFile) }))
     return commands
   }
   const open = async (words: string[], subfolder = ''): ReturnType<Open> => {

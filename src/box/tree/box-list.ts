@@ -11,6 +11,8 @@ import type { Sent, Signature } from '../../model/repo/sync.ts'
 /** In the working folder, so that a wipe deletes it with the files that it describes. */
 export const stateFolder = '.leasehold-tree'
 
+export const historyFile = `${stateFolder}/history`
+
 /** Whether the path is in one of the hidden folders that Leasehold keeps in a box. */
 export const isOwnPath = (path: string): boolean => /(^|\/)\.leasehold-(tree|install|moved-\w+|(sync|copy)\.\w+)(\/|$)/.test(path)
 

@@ -18,6 +18,7 @@ import { reportTransfer } from '../transfer/report.ts'
 import { readSyncTree, type SyncOptions } from '../transfer/sync-options.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isProcessBox } from '../transport.ts'
+import { parseHistory } from './box-list.ts'
 import { recordInstall } from './installed.ts'
 import { checkoutFolder, pairingOf } from './pairing.ts'
 import type { SyncRecord } from './record.ts'
@@ -28,6 +29,7 @@ import type { Run } from './session.ts'
 import type { OwnRun } from './sync-back.ts'
 import { type Synced, syncTree } from './sync.ts'
 import { abandonedEdits, newEdits } from './unsaved-edits.ts'
+import { isCurrent } from './update.ts'
 
 export interface TreeOptions {
   sync: SyncOptions
@@ -68,9 +70,10 @@ export interface Tree {
   returning?: { by: OwnRun; entry: UnsavedEdits } | undefined
   /**
    * Never rejects, and can be called again.
+   * @param endWord from the end of the run's command. If it shows that no sync has followed, the box's answer is not awaited
    * @returns whether another checkout has replaced files; null if the box did not answer or has lost its history
    */
-  release(): Promise<boolean | null>
+  release(endWord?: string): Promise<boolean | null>
   /** Releases without waiting for the box. */
   abandon(): void
 }
@@ -116,11 +119,16 @@ const renewMs = 10_000
 const releaseMs = 15_000
 
 /** @returns a function that ends the run */
-const keepRunAlive = ({ session, record, returning }: Synced, signal: AbortSignal): (() => Promise<boolean | null>) => {
+const keepRunAlive = ({ session, record, returning }: Synced, signal: AbortSignal): Tree['release'] => {
   const renewing = setInterval(() => session.renew(), renewMs).unref()
-  return async () => {
+  return async (endWord = '') => {
     clearInterval(renewing)
     returning?.unlock()
+    // The command has left no process, so the box forgets the run when its session ends.
+    if (isCurrent(record, parseHistory(endWord))) {
+      session.cancel()
+      return false
+    }
     const answer = unlessAborted(session.release(), AbortSignal.timeout(releaseMs)).catch(() => null)
     const use = await unlessAborted(answer, signal).catch(() => null)
     session.cancel()
@@ -174,10 +182,10 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
   const { sync, signal } = options
   const synced = await send(context, connection, options)
   const { record, session } = synced
-  const endRun = options.run ? keepRunAlive(synced, signal) : () => Promise.resolve(false)
+  const endRun: Tree['release'] = options.run ? keepRunAlive(synced, signal) : () => Promise.resolve(false)
   let releasing: Promise<boolean | null> | undefined
-  const release: Tree['release'] = () => {
-    releasing ??= endRun()
+  const release: Tree['release'] = (endWord) => {
+    releasing ??= endRun(endWord)
     return releasing
   }
   const abandon = (): void => {

@@ -84,8 +84,8 @@ export const supervise = async (
   const { end, durationMs } = await awaitCommand(handle, connection, attachments?.follow(command, ending) ?? ending, options.watch)
   if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
   else if (end.problem !== null) holder.reporter.notice(end.problem)
-  // With nothing to save, the round trip of the release overlaps the calls below.
-  if (!tree?.returning && !options.download) void tree?.release()
+  // With nothing to save, the release needs no round trip, or that overlaps the calls below.
+  if (!tree?.returning && !options.download) void tree?.release(end.endWord)
   const exitStatus = end.failure ? null : end.status
   await recordRun(holder, lease.id, { program: programName(options.words), job: options.job, ended: { durationMs, exitStatus } })
   await leaseEnd.reported()

@@ -35,6 +35,8 @@ export interface Endpoint {
   mode: 'copy' | 'hold'
   /** `open` passes `env` to the command. */
   sendsEnvironment?: true
+  /** As in `TransportOptions`. */
+  endFile?: string | undefined
   /** Shell text that sets the box's own variables. */
   boxVariables?: string
   open(words: string[], tty: boolean, env?: Record<string, string>): Promise<Channel>
@@ -81,7 +83,9 @@ interface Session {
 /** @param first shell text that may set `_lh_command`, which the start script otherwise reads from stdin */
 const openSession = async (endpoint: Endpoint, first = '', tty = false, env?: Record<string, string>): Promise<Session> => {
   const tag = hex(12)
-  const wrapping: Wrapping = tty ? { tag, mode: 'watch', session: 'stay' } : { tag, mode: endpoint.mode, session: 'setsid' }
+  const wrapping: Wrapping = tty
+    ? { tag, mode: 'watch', session: 'stay' }
+    : { tag, mode: endpoint.mode, session: 'setsid', endFile: endpoint.endFile }
   const channel = await endpoint.open(wrapped(wrapping, shellWords(first + startScript, tag)), tty, env)
   const session = { tag, channel, isClosed: false }
   channel.stdin?.on('error', () => {})
@@ -213,7 +217,8 @@ const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Sessio
     return { state: 'ended', evidence: 'lost', status: marks.end?.status || failedStatus, problem: lostOutput(marks), boot }
   const isWhole = marks.open.size === 0 || relay.tty || hasReaderLeft
   const end = marks.end && isWhole ? markedEnd(marks, marks.end, relay.folder) : unmarkedEnd(marks, code, endpoint)
-  return { ...end, problem: (await whyKilled(marks, end, endpoint)) ?? end.problem ?? late ?? warning, boot }
+  const problem = (await whyKilled(marks, end, endpoint)) ?? end.problem ?? late ?? warning
+  return { ...end, problem, boot, ...(marks.endWord !== undefined && { endWord: marks.endWord }) }
 }
 
 export const markedCommands = (endpoint: Endpoint, options: TransportOptions): Commands => {

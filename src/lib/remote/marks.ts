@@ -4,6 +4,7 @@
  */
 import { errorText } from '../redact.ts'
 import { shellScript } from '../shell-script.ts'
+import { quote } from '../shell-variables.ts'
 import { linger } from './linger.ts'
 import type { Channel, Open, Output } from './transport.ts'
 
@@ -59,12 +60,14 @@ export interface Wrapping {
   mode: 'direct' | 'watch' | 'copy' | 'hold'
   /** `setsid` gives the program a process group of its own, if the box has that program. */
   session: 'setsid' | 'stay'
+  /** As in `TransportOptions`. Only the modes `copy` and `hold` report it. */
+  endFile?: string | undefined
 }
 
 export const shellWords = (script: string, ...words: string[]): string[] => ['/bin/sh', '-c', script, 'leasehold', ...words]
 
-export const wrapped = ({ tag, mode, session }: Wrapping, words: string[]): string[] =>
-  shellWords(wrapperScript, tag, mode, session, ...words)
+export const wrapped = ({ tag, mode, session, endFile }: Wrapping, words: string[]): string[] =>
+  shellWords(endFile === undefined ? wrapperScript : `_lh_end_file=${quote(endFile)}\n${wrapperScript}`, tag, mode, session, ...words)
 
 /** What has arrived so far. */
 export interface Marks {
@@ -74,6 +77,8 @@ export interface Marks {
   group: number | null
   started: boolean
   end: { status: number; how: 'exit' | 'signalled' | 'box-ending' } | null
+  /** As in `CommandEnd`. */
+  endWord?: string
   /** The outputs whose end mark is missing. */
   open: Set<Output>
   /** The outputs that a process in the box may still write to. */
@@ -124,6 +129,9 @@ export const readMarks = (channel: Channel, tag: string, handlers: MarkHandlers)
       if (name === 'closed') {
         marks.lostBytes += Math.max(0, Number(first) - received)
         marks.writable.delete(output)
+        // Without setsid, the box has checked another process group than the command's.
+        const [group, word] = second.split('/')
+        if (word && Number(group) === marks.group) marks.endWord = word
       }
       // The box counts all that follows the first mark, including the other marks with their two delimiters.
       received = name === 'ready' ? 0 : received + tag.length + text.length + 2

@@ -12,6 +12,8 @@ export interface TransportOptions {
   lease?: string
   /** The lease's own folder on this machine, for its key and its shared connection. */
   privateFolder?: string | undefined
+  /** A file in the box, whose last word a transport may report with a command's end. That saves a round trip. */
+  endFile?: string
   /** For descriptors 0, 1 and 2 of a local process; default: inherited. */
   stdio?: Descriptor | [Descriptor, Descriptor, Descriptor]
 }
@@ -93,6 +95,8 @@ export interface CommandEnd {
   evidence?: Evidence
   /** Changes when the box restarts. */
   boot?: string | undefined
+  /** The last word of `endFile` after the command. Set only if the command's process group has no process left. */
+  endWord?: string
   /** The command's exit status; 128 + n after a signal; `failedStatus` if there is none. */
   status: number
   /** What went wrong outside the command, such as a lost connection. */

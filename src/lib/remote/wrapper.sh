@@ -45,12 +45,40 @@ _lh_run() {
   return "$_lh_status"
 }
 
+# The shell that read the profile stays in the program's group as a zombie, if the box's first process is slow to collect it.
+# Only later process ids are read, because reading all of them takes longer than a round trip.
+_lh_group_has_ended() {
+  kill -0 "-$_lh_pid" || return 0
+  _lh_zombie=''
+  for _lh_other in /proc/[0-9]*; do
+    [ "${_lh_other#/proc/}" -gt "$_lh_pid" ] || continue
+    read -r _lh_line < "$_lh_other/stat" || continue
+    # shellcheck disable=SC2086
+    set -- ${_lh_line##*") "}
+    [ "$3" = "$_lh_pid" ] || continue
+    [ "$1" = Z ] || return
+    _lh_zombie=1
+  done
+  [ -n "$_lh_zombie" ]
+}
+
+# Sets _lh_end_word to the program's pid and the last word of `_lh_end_file`, unless its process group still has a process.
+_lh_read_end_file() {
+  _lh_end_word=''
+  [ -f "${_lh_end_file-}" ] && _lh_group_has_ended && read -r _lh_line < "$_lh_end_file" || return 0
+  _lh_line=${_lh_line##* }
+  # Any program can write the file, and a mark must be short and plain.
+  case $_lh_line in *[!0-9a-f:]*) return ;; esac
+  [ ${#_lh_line} -gt 64 ] || _lh_end_word=$_lh_pid/$_lh_line
+}
+
 # Prints the pid of tee, the input, and a mark with its size. The data goes to tee's file, because some versions buffer stdout.
 _lh_count() {
   exec 8>&1
   _lh_bytes=$({ (_lh_read_pid && echo "$_lh_self" >&8 && exec tee /dev/fd/8) || echo failed >&6; } | wc -c)
   echo "bytes=$((_lh_bytes + 0))" >&6
-  _lh_mark closed $((_lh_bytes + 0))
+  _lh_read_end_file
+  _lh_mark closed $((_lh_bytes + 0)) ${_lh_end_word:+"$_lh_end_word"}
 }
 
 # When the client has left, a running program gets a broken pipe. After its end, the output of its background jobs is discarded instead.
@@ -66,6 +94,7 @@ _lh_deliver() {
 _lh_copy() {
   exec 7<&0 >&"$1" 5>&-
   [ "$_lh_mode" = hold ] || exec 6> /dev/null
+  [ "$1" = 4 ] || _lh_end_file=''
   {
     exec <&7
     read -r _lh_pid

@@ -56,7 +56,14 @@ export const commands = (access: Access, options: TransportOptions): Commands =>
   const open = (words: string[], tty: boolean, env?: Record<string, string>) =>
     Promise.resolve(sshSession(sshCall(target, { ...options.env, ...env }), commandLine(words), tty))
   return markedCommands(
-    { name: `SSH session with ${target.host}`, where: `over SSH on ${target.host}`, mode: 'copy', sendsEnvironment: true, open },
+    {
+      name: `SSH session with ${target.host}`,
+      where: `over SSH on ${target.host}`,
+      mode: 'copy',
+      sendsEnvironment: true,
+      endFile: options.endFile,
+      open,
+    },
     options,
   )
 }

@@ -1,10 +1,22 @@
 /** How `run` logs in, shares and loses its connection, with a real sshd and a fake coordinator. */
 import { execFileSync, spawn } from 'node:child_process'
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { replacedWarning } from '../../../src/box/transfer/report.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { openBox } from '../../../src/library/index.ts'
 import { loginProblem } from '../../../src/providers/ssh/login-errors.ts'
@@ -79,6 +91,25 @@ describe.runIf(hasSshd)('run over SSH', () => {
     await cli.run(['stop', 'brave-otter'])
     await until(() => ssh.open() === 0, 'the connection is closed')
     expect(existsSync(folder)).toBe(false)
+  })
+
+  it("needs no answer from the sync's session after a command, unless that left a process or another checkout has synced", async () => {
+    const words = await warm()
+    execFileSync('git', ['init', '-q'], { cwd: join(cli.root, 'repository') })
+    const synced = (script) => run([...words, '--sync', '--', 'sh', '-c', script])
+    // The run's folder has the pid of its session in its name, and that of its command in a file.
+    const suspend = `run=$(grep -ls "^$$ $$ " /tmp/.leasehold-*-run.*/command); run=\${run%/command}
+      echo "\${run##*.}" > ~/session; kill -STOP "\${run##*.}"`
+    const unanswered = await synced(suspend)
+    process.kill(Number(readFileSync(join(ssh.home, 'session'), 'utf8')), 'SIGCONT')
+    expect(unanswered).toEqual({ status: 0, err: '' })
+
+    await synced('{ while [ -d "$HOME" ]; do sleep 0.1; done; } > /dev/null 2>&1 &')
+    expect(await synced('true')).toEqual({ status: 0, err: '' })
+
+    const other = 'a'.repeat(16)
+    const { err } = await synced(`echo "$(cat .leasehold-tree/history) ${other}:${other}:1" > .leasehold-tree/history`)
+    expect(err).toContain(replacedWarning)
   })
 
   it('ends the connection of a lease whose deletion is not awaited', async () => {
