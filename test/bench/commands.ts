@@ -9,20 +9,34 @@ import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts
 
 const targets = { list: '3', 'run -- true': '4.5', 'run --direct -- true': '9 when installed' }
 
+const checkout = join(executable, '../..')
+
 let installed: string | undefined
 
 /** The executable of the packed package, which is installed once per run. */
 export const installedProgram = (): string => {
-  installed ??= process.env['LEASEHOLD_BENCH_PROGRAM'] ?? install()
+  installed ??= process.env['LEASEHOLD_BENCH_PROGRAM'] ?? install(checkout)
   return installed
 }
 
-const install = (): string => {
+/** Packs and installs an earlier commit of this repository. @returns its executable */
+export const installCommit = (commit: string): string => {
+  const source = temporaryFolder()
+  execFileSync('tar', ['-x', '-C', source], { input: execFileSync('git', ['archive', commit], { cwd: checkout, maxBuffer: Infinity }) })
+  return install(source)
+}
+
+const temporaryFolder = (): string => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-bench-'))
   process.once('exit', () => rmSync(folder, { recursive: true }))
+  return folder
+}
+
+const install = (source: string): string => {
+  const folder = temporaryFolder()
   writeFileSync(join(folder, 'package.json'), '{}')
   const npm = (cwd: string, ...args: string[]) => execFileSync('npm', [...args, '--silent'], { cwd, encoding: 'utf8', stdio: 'pipe' })
-  npm(folder, 'install', '--no-audit', `./${npm(join(executable, '../..'), 'pack', '--pack-destination', folder).trim()}`)
+  npm(folder, 'install', '--no-audit', `./${npm(source, 'pack', '--pack-destination', folder).trim()}`)
   return join(folder, 'node_modules/.bin/leasehold')
 }
 

@@ -1,8 +1,9 @@
 /**
- * `npm run bench [-- --only NAME] [--database sqlite|postgresql] [--json]`: a table on stderr as it goes, with `--json` the rows on stdout.
+ * `npm run bench [-- --only NAME] [--database sqlite|postgresql] [--json]`: each row on stderr as it goes, with `--json` the rows on stdout.
  * A speed is a ratio to something measured in the same run; the absolute numbers stand beside it.
  */
 import { parseArgs } from 'node:util'
+import { against } from './against.ts'
 import { applications } from './applications.ts'
 import { awsExpiry, awsSweep } from './aws.ts'
 import { azureSweep } from './azure.ts'
@@ -31,9 +32,10 @@ import { tunnel } from './tunnel.ts'
 import { watch } from './watch.ts'
 
 /** `open`: another fresh database of the same kind. */
-type Bench = (database: BenchDatabase, open: () => Promise<BenchDatabase>) => Promise<Row[]>
+type Bench = (database: BenchDatabase, open: () => Promise<BenchDatabase>) => Promise<Row[]> | AsyncIterable<Row>
 const benches: Record<string, Bench> = {
   run: editLoop,
+  against,
   commands,
   sync,
   tunnel,
@@ -74,11 +76,11 @@ try {
     if (values.only !== undefined && values.only !== name) continue
     for (const open of opened.make) {
       const database = await open()
-      const measured = await bench(database, open)
+      for await (const row of await bench(database, open)) {
+        process.stderr.write(`${table([row])}\n`)
+        rows.push(row)
+      }
       await database.drop()
-      if (measured.length === 0) continue
-      process.stderr.write(`${table(measured)}\n`)
-      rows.push(...measured)
     }
   }
 } finally {

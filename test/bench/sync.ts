@@ -15,7 +15,7 @@ import { cleanEnvironment, executable } from '../support/coordinator.ts'
 import { installedProgram } from './commands.ts'
 import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts'
 
-const link = { delayMs: 20, bytesPerMs: 2500 }
+export const link = { delayMs: 20, bytesPerMs: 2500 }
 const manyFiles = 50_000
 
 export const sync = async (database: BenchDatabase): Promise<Row[]> => {
