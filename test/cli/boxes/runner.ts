@@ -30,7 +30,7 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
     }
     const transport = {
       connect: async () => (words) => getBox().open(words),
-      commands: () => markedCommands({ name: 'session', where: 'here', mode: 'copy', open: box.open }, {}),
+      commands: (_access, { endFile }) => markedCommands({ name: 'session', where: 'here', mode: 'copy', endFile, open: box.open }, {}),
     }
     const link = createLink(transport, { kind: 'ssh', folder: box.folder }, {}, (why) => new Error(why))
     const connection = { ...link, lease, check: async () => {}, retrying: (signal, step) => step(link.shell(signal)) }
