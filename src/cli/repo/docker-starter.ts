@@ -1,5 +1,5 @@
 /** The file that `init --repo --provider docker` writes. It only reads the repository, and never through a link. */
-import { readdirSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import { readYamlFile } from '../../leasing/settings/config-file.ts'
@@ -9,7 +9,6 @@ import { pathIn } from '../../model/repo/starter/languages/language.ts'
 import { missing, type Note, verdictLine, verdictOf } from '../../model/repo/starter/notes.ts'
 import { printable } from '../output/text.ts'
 import { messageOf } from '../support/errors.ts'
-import { readerOf, statIn } from './starter.ts'
 
 const header = `# A draft: review it, then run the tests with "leasehold run --job test".
 
@@ -36,6 +35,22 @@ const listFiles = (root: string): { paths: string[]; unread: string[] } => {
     }
   }
   return { paths, unread }
+}
+
+/** @returns null if the path does not exist, or leads through a link */
+const statIn = (root: string, path: string): Stats | null => {
+  const file = join(realpathSync(root), path)
+  return existsSync(file) && realpathSync(file) === file ? statSync(file) : null
+}
+
+/** Reads each file of the repository once, and none through a link. */
+const readerOf = (root: string): ((path: string) => string | null) => {
+  const texts = new Map<string, string | null>()
+  return (path) => {
+    if (!texts.has(path))
+      texts.set(path, statIn(root, path)?.isFile() ? readFileSync(join(root, path), 'utf8').trimStart().replaceAll('\r\n', '\n') : null)
+    return texts.get(path) ?? null
+  }
 }
 
 const comment = (text: string): string => `# ${printable(text).replaceAll(/\s+/g, ' ')}\n`

@@ -1,27 +1,26 @@
 /** Fits what `init --repo` writes to the repository's tools. */
-import { appendFileSync, existsSync, lstatSync, readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
+import { appendFileSync, existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { plainCommandsOf } from '../../model/repo/starter/package-manager.ts'
+import { type PlainCommands, plainCommandsOf } from '../../model/repo/starter/package-manager.ts'
 
-/** @returns null if the path does not exist, or leads through a link */
-export const statIn = (root: string, path: string): Stats | null => {
-  const file = join(realpathSync(root), path)
-  return existsSync(file) && realpathSync(file) === file ? statSync(file) : null
-}
+/** Follows links, because only a package manager's name and version are taken from the files. */
+const commandsIn = (root: string): PlainCommands | undefined =>
+  plainCommandsOf((path) =>
+    statSync(join(root, path), { throwIfNoEntry: false })?.isFile() ? readFileSync(join(root, path), 'utf8') : null,
+  )
 
-/** Reads each file of the repository once, and none through a link. */
-export const readerOf = (root: string): ((path: string) => string | null) => {
-  const texts = new Map<string, string | null>()
-  return (path) => {
-    if (!texts.has(path))
-      texts.set(path, statIn(root, path)?.isFile() ? readFileSync(join(root, path), 'utf8').trimStart().replaceAll('\r\n', '\n') : null)
-    return texts.get(path) ?? null
+/** A failed read must not end a run before it releases its box, so it only loses the hint. */
+const commandsForHint = (root: string): PlainCommands | undefined => {
+  try {
+    return commandsIn(root)
+  } catch {
+    return undefined
   }
 }
 
 /** For a synced command that was not found, in a repository without `install`. */
 export const missingInstallHint = (root: string): string[] => {
-  const { lockfile, install } = plainCommandsOf(readerOf(root)) ?? {}
+  const { lockfile, install } = commandsForHint(root) ?? {}
   if (lockfile === undefined) return []
   const next = ['yml', 'yaml'].some((ending) => existsSync(join(root, `.leasehold.${ending}`)))
     ? `Add "install: { run: ${install}, files: [${lockfile}] }" to .leasehold.yml`
@@ -31,7 +30,7 @@ export const missingInstallHint = (root: string): string[] => {
 
 /** Replaces the template's last examples, from `install` on. @returns null if the repository has no known lockfile */
 export const withStarter = (template: string, root: string): string | null => {
-  const found = plainCommandsOf(readerOf(root))
+  const found = commandsIn(root)
   if (found === undefined) return null
   const { lockfile, install, test } = found
   return `${template.slice(0, template.indexOf('# install:'))}install: # Runs after a sync, if the command or one of the files has changed.

@@ -1,8 +1,9 @@
 /** Each example has a description, then files under `-- PATH --` lines. Its last file is the one that `init` must write. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { missingInstallHint } from '../../../src/cli/repo/starter.ts'
 import { readRepoFile } from '../../../src/leasing/repo/file.ts'
 import { layered } from '../../../src/model/repo/defaults.ts'
 import { toApprove } from '../../../src/model/repo/trust.ts'
@@ -115,4 +116,20 @@ it('copies nothing from the workflow in the plain form', async () => {
     { sync: true, install: { run: 'npx --yes pnpm@8 install --frozen-lockfile', files: ['pnpm-lock.yaml'] } },
     [['test', { run: 'npx --yes pnpm@8 test' }]],
   ])
+})
+
+it('finds a lockfile that is a link in the plain form', async () => {
+  const { box, root } = checkOut('node-competing-jobs')
+  renameSync(join(root, 'pnpm-lock.yaml'), join(root, 'shared.yaml'))
+  symlinkSync('shared.yaml', join(root, 'pnpm-lock.yaml'))
+  await box.run(['init', '--repo'])
+  expect(readFileSync(join(root, '.leasehold.yml'), 'utf8')).toContain('files: [pnpm-lock.yaml]')
+})
+
+it('gives no install hint, and does not throw, if the repository is gone or unreadable', () => {
+  const { root } = checkOut('node-competing-jobs')
+  expect(missingInstallHint(root)).not.toEqual([])
+  expect(missingInstallHint(join(root, 'deleted'))).toEqual([])
+  symlinkSync('yarn.lock', join(root, 'yarn.lock'))
+  expect(missingInstallHint(root)).toEqual([])
 })
