@@ -8,7 +8,7 @@ const plan = (texts, jobs = {}, actions = {}) => {
   const files = { read: (path) => texts[path] ?? null, paths: Object.keys(texts) }
   const { choices, command, notes } = planStarter({
     files,
-    workflows: new Map([['ci.yml', { jobs }]]),
+    workflows: new Map([['.github/workflows/ci.yml', { jobs }]]),
     actions: new Map(Object.entries(actions)),
   })
   return { ...Object.fromEntries(choices.map(({ key, value }) => [key, value])), command, notes, verdict: verdictOf(notes) }
@@ -32,6 +32,18 @@ it.each([
   ['jest', 'docker build .', 'complete'],
   ['jest', 'echo "dir=$(npm config get cache)" >> $GITHUB_OUTPUT', 'complete'],
   ['jest', 'echo "$(./check)" > log', 'partial'],
+  ['jest', 'pipx run nox', 'partial'],
+  ['jest', 'pipx install nox', 'complete'],
+  ['jest', 'go tool gotestsum ./...', 'partial'],
+  ['jest', 'go tool cover -func c.out', 'complete'],
+  ['jest', 'source ./run-tests.sh', 'partial'],
+  ['jest', 'source .env.test', 'complete'],
+  ['jest', './scripts/setup-and-test.sh', 'partial'],
+  ['jest', './scripts/setup-test-db.sh', 'complete'],
+  ['jest', "find t -name '*.sh' -exec sh {} +", 'partial'],
+  ['jest', "find . -name '*.log' -exec rm {} +", 'complete'],
+  ['jest', 'aws s3 sync dist s3://site', 'complete'],
+  ['tsc --noEmit', 'npm ci', 'partial'],
 ])('with the test script "%s", the step "%s" leaves the draft %s', (test, step, verdict) => {
   expect(plan({ 'package.json': manifest({ test }) }, { test: { steps: steps('npm test', step) } }).verdict).toBe(verdict)
 })
@@ -85,6 +97,36 @@ it.each([
   const texts = { 'package.json': manifest({ test: 'jest', reset: 'prisma migrate reset' }) }
   const job = { env: { DATABASE_URL: url }, steps: steps('npm run reset', 'npm test') }
   expect(plan(texts, { test: job })).toMatchObject({ jobs: { test: { run } }, verdict })
+})
+
+it.each([
+  [['unit', 'api'], 'partial'],
+  [['unit'], 'complete'],
+])('a matrix over the scripts %j leaves the draft %s', (script, verdict) => {
+  const texts = { 'package.json': manifest({ test: 'jest', unit: 'jest src', api: 'mocha api' }) }
+  const job = { strategy: { matrix: { script } }, steps: steps('npm run ${{ matrix.script }}') }
+  expect(plan(texts, { test: job }).verdict).toBe(verdict)
+})
+
+it.each([
+  ['build', 'partial'],
+  ['release', 'complete'],
+])('without a test job, an unrecognized step of the job %s leaves the draft %s', (name, verdict) => {
+  expect(plan({ 'package.json': manifest({ test: 'jest' }) }, { [name]: { steps: steps('./ci/run.sh') } }).verdict).toBe(verdict)
+})
+
+it.each(['curl -u me:hunter2 localhost', 'curl -H "Authorization: Bearer hunter2" localhost'])('hides the credential of %s', (step) => {
+  const { notes } = plan({ 'package.json': manifest({ test: 'jest' }) }, { test: { steps: steps('npm test', step) } })
+  expect(notes).toEqual([{ level: 'remark', text: expect.stringMatching(/ \*{3}"? localhost/) }])
+})
+
+it.each([
+  [{ test: 'jest' }, 'yarn workspaces run test'],
+  [{}, 'yarn --cwd p/a run test'],
+])('in a Yarn 1 workspace whose second package has the scripts %j, the command is "%s"', (scripts, command) => {
+  const members = { 'p/a/package.json': manifest({ test: 'jest' }), 'p/a/a.test.js': '', 'p/b/package.json': manifest(scripts) }
+  const texts = { 'package.json': manifest({}, { workspaces: ['p/*'] }), 'yarn.lock': '', ...members }
+  expect(plan(texts)).toMatchObject({ command, verdict: 'complete' })
 })
 
 it('does not repeat the entry for a coverage upload', () => {

@@ -82,7 +82,7 @@ export const kindOf = (script: string): Kind => {
 
 /** Unrecognized commands that are not copied, but run no tests either: utilities, static checks, builds and reports. */
 const withoutTests = [
-  /^(df|du|free|nproc|lscpu|uname|whoami|id|date|ps|env|tree|find|grep|sed|awk|cut|sort|head|tail|wc|tr|jq|diff|cmp|mv|rm|ln|chown|tar|zip|unzip|gzip|curl|wget|git|gh|kill|nc|cat|read|seq|break|false|source|\.|unset|shopt|ulimit|sysctl|systemctl|service|locale-gen|apt\S*|add-apt-repository|dpkg|gpg|lsb_release|brew|choco|rustup|corepack|gem|pipx?3?|venv|redis-cli|mongosh|sqlite3|(postgres )?(createuser|createdb|psql))( |$)/,
+  /^(df|du|free|nproc|lscpu|uname|whoami|id|date|ps|env|tree|find|grep|sed|awk|cut|sort|head|tail|wc|tr|jq|diff|cmp|mv|rm|ln|chown|tar|zip|unzip|gzip|curl|wget|rsync|scp|aws|gsutil|git|gh|kill|nc|cat|read|seq|break|false|source|\.|unset|shopt|ulimit|sysctl|systemctl|service|locale-gen|apt\S*|add-apt-repository|dpkg|gpg|lsb_release|brew|choco|rustup|corepack|gem|pipx?3?|venv|redis-cli|mongosh|sqlite3|(postgres )?(createuser|createdb|psql))( |$)/,
   /^(tsc|vue-tsc|tsup|esbuild|rollup|webpack|vite|next|nuxi?t?|astro|biome|knip|rimraf|del|pyright|ty|bandit|pre-commit|brakeman|standardrb|pint|psalm|rector|php-cs-fixer|staticcheck|govulncheck|goveralls|coveralls|coverage|twine|sphinx-build|mkdocs|tsd|attw|publint|husky|typos|rtlcss|swagger|phpcbf)( |$)/,
   /^(xargs (-\S+ )*)?\S*(lint|shellcheck|shfmt)|^xargs .*php -l/,
   /^(docker(?!.* (run|exec|up .*--(exit-code|abort)\S*) )|docker run .*(-d|--detach) |go (build|mod|tool|fmt|list|get|env)|cargo (build|audit|deny)|(npm|pnpm|yarn|bun|bundle|poetry|uv|composer) (config|set|cache|store|ls|list|add|remove|require|link|pack|rebuild|dedupe|outdated|lock|check|python|venv|self|env|dump-?autoload|start)\b)/,
@@ -90,6 +90,10 @@ const withoutTests = [
   /^(\S+ ){0,2}\S*(lint|format|fmt|prettier|style|type-?check|check[:-]types|spell|licen[sc]e|audit|links?\b|docs?\b|clean|setup|install|prepare|wait|build|compile|generate|migrat|seed|serve|download|report|version|i18n|locale|translat)\S*( -\S+)*$/i,
   /^([^a-zA-Z./$"']|[A-Z_]+$|\$?$|(case|esac|function)\b)/,
 ]
+
+/** Exceptions to `withoutTests`: these utilities start another program, and these names combine a preparation with tests. */
+const startsTests =
+  /^(pipx run|go tool) (\S+ )*(tox|nox|pytest|gotestsum|ginkgo)( |$)|^(source|\.) \S*tests?\.(ba)?sh\b|^find .* -exec (ba)?sh |and[_-]tests?\b/
 
 /** Whether one command runs tests, even if it also publishes. */
 export const runsTests = (command: string): boolean => {
@@ -101,8 +105,9 @@ export const runsTests = (command: string): boolean => {
 export const mayRunTests = (command: string): boolean => {
   const substitutions = /\$\(([^()]*)\)/g
   const substituted = Array.from(command.matchAll(substitutions), ([, script = '']) => commandsOf(script)).flat()
+  const hasNoTests = (one: string): boolean => !startsTests.test(one) && withoutTests.some((pattern) => pattern.test(one))
   return [command.replaceAll(substitutions, '_'), ...substituted].some(
-    (one) => runsTests(one) || (kindOf(one) === 'unknown' && !withoutTests.some((pattern) => pattern.test(one))),
+    (one) => runsTests(one) || (kindOf(one) === 'unknown' && !hasNoTests(one)),
   )
 }
 
@@ -125,7 +130,7 @@ export const summaryOf = (script: string): string =>
   script
     .replaceAll(/^\s*#.*\n/gm, '')
     .replaceAll(
-      /(?<=:\/\/)[^\s/]+(?=@)|(?<=(?:password|pwd|secret|token)\w*=|--password |(?:mysql.* -p|redis-cli.* -a ))(?:"[^"]*"|'[^']*'|[^\s$]+)/gi,
+      /(?<=:\/\/)[^\s/]+(?=@)|(?<=\b(?:Bearer|Basic) )[\w.~+/=-]+|(?<=(?:password|pwd|secret|token)\w*=|--password |(?:mysql.* -p|redis-cli.* -a |curl.* (?:-u|--user) ))(?:"[^"]*"|'[^']*'|[^\s$]+)/gi,
       '***',
     )
     .replaceAll(/\s*\\\n\s*/g, ' ')

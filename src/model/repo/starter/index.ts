@@ -3,7 +3,7 @@
  * the services, variables, preparing steps and further tests. Everything else in that job is irrelevant to the tests, or gets a note.
  */
 import { shellWord } from '../../../lib/shell-variables.ts'
-import { kindOf, runnerNeed } from './commands.ts'
+import { kindOf, runnerNeed, summaryOf } from './commands.ts'
 import { isSkipped } from './expressions.ts'
 import { languages } from './languages/index.ts'
 import type { Files, Language, Tooling } from './languages/language.ts'
@@ -90,8 +90,9 @@ export const planStarter = (repository: Repository): Starter => {
   const dev = devJobOf(project, toolings, steps.prefix)
 
   const need = runnerNeed(entry.script)
+  const cause = command === null ? 'no test command was found' : `"${summaryOf(command)}" seems to run none`
   const notes = [
-    ...(command === null ? [missing('all tests, because no test command was found', 'set jobs.test.run')] : []),
+    ...(command === null || coverage.calls.length === 0 ? [missing(`all tests, because ${cause}`, 'set jobs.test.run')] : []),
     ...steps.notes,
     ...otherJobs(jobs, chosen, coverage),
     ...otherProjects(files, project, tooling, coverage),

@@ -9,7 +9,7 @@ import { node } from './languages/node.ts'
 import { manifestScripts } from './languages/scripts.ts'
 import { edits, missing, type Note, remark } from './notes.ts'
 import type { Entry, Project } from './project.ts'
-import { hasServices, type Job, runsElsewhere, sourceOf } from './workflow.ts'
+import { hasServices, isMainWorkflow, type Job, runsElsewhere, sourceOf } from './workflow.ts'
 
 const nonTestJob =
   /lint|format|style|\bdocs?\b|link|release|publish|deploy|bench|codeql|audit|secur|analy[sz]|label|stale|licen[sc]e|docker|image|debian|rpm/i
@@ -28,9 +28,10 @@ const leavesOutTests = (job: Job, chosen: Job, coverage: Coverage): boolean => {
   return !coversCalls(coverage, calls) || (countsUnknown && job.delegatesTests)
 }
 
-/** Considers the test jobs, and the jobs beside the chosen one that run an unrecognized command. */
+/** Considers the test jobs, and the jobs of the chosen or a main workflow that run an unrecognized command. */
 export const otherJobs = (jobs: Job[], chosen: Job, coverage: Coverage): Note[] => {
-  const isUnclear = (job: Job): boolean => job.file === chosen.file && job.steps.some(({ kind }) => kind === 'unknown')
+  const isUnclear = (job: Job): boolean =>
+    (job.file === chosen.file || isMainWorkflow(job.file)) && job.steps.some(({ kind }) => kind === 'unknown')
   const others = jobs.filter((job) => job !== chosen && (job.purpose === 'tests' || isUnclear(job)))
   const left = others.filter((job) => leavesOutTests(job, chosen, coverage))
   const byFile = (some: Job[]): string[] =>

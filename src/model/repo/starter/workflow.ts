@@ -63,6 +63,8 @@ export interface Job {
 
 export const sourceOf = ({ file, name }: Job): string => `${file}, job ${name}`
 
+export const isMainWorkflow = (file: string): boolean => /\/(tests?|ci|build)\./.test(file)
+
 /** These keys are translated, or matter only to GitHub. */
 const jobKeys =
   /^(name|runs-on|if|permissions|concurrency|timeout-minutes|continue-on-error|outputs|needs|strategy|defaults|env|container|services|steps|uses)$/
@@ -99,7 +101,7 @@ const matrixNotes = (matrix: Mapping, given: Mapping): Note[] => {
   if (variant.length === 0) return []
   const { include, ...axes } = mappingOf(mappingOf(given['strategy'])['matrix'])
   const steps = [mappingOf(given['defaults'])['run'], ...listOf(given['steps'])].map(mappingOf)
-  const commands = steps.map((step) => textOf(step['run'])).filter((run) => kindOf(textOf(fillAll({ matrix }, run))) === 'test')
+  const commands = steps.map((step) => textOf(step['run'])).filter((run) => commandsOf(textOf(fillAll({ matrix }, run))).some(mayRunTests))
   const uses = [...commands, ...steps.map((step) => textOf(step['working-directory']))].join('\n')
   const selectsTests = variant.some(([name, value]) => {
     const values = new Set([...listOf(axes[name]), ...listOf(include).flatMap((one) => mappingOf(one)[name] ?? [])])
@@ -171,7 +173,7 @@ const readJob = ({ files, workflows, actions }: Repository, file: string, name: 
   const services = Object.assign({}, mappingOf(job['services']), ...active.map(serviceOfAction)) as Mapping
   const labels = [name, ...[given, ...listOf(given['steps'])].map(mappingOf).flatMap((part) => [part['name'], part['uses']].map(textOf))]
   const isNamedSo = /(?<![a-z])(test|specs?\b|e2e|integration|\/ci\.ya?ml)/i.test(labels.join(' '))
-  const callsWorkflow = 'uses' in given && /\/(tests?|ci|build)\./.test(file)
+  const callsWorkflow = 'uses' in given && isMainWorkflow(file)
   const mayTest = isNamedSo || callsWorkflow || Object.keys(services).length > 0 || steps.some(({ kind }) => kind === 'test')
   return {
     file,

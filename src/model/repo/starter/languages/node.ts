@@ -1,3 +1,4 @@
+import { shellWord } from '../../../../lib/shell-variables.ts'
 import { nodeManagerOf } from '../package-manager.ts'
 import { type Files, type Language, type Suite, type Tooling, wholeFile } from './language.ts'
 import { manifestScripts, membersOf, reachedScripts, testScript } from './scripts.ts'
@@ -38,9 +39,14 @@ export const node: Language = {
     const { name, lockfile, providedBy, install } = nodeManagerOf(files.read, workflow)
     const scripts = manifestScripts(files.read('package.json'))
     const { script, others, notes } = testScript(scripts, 'package.json', `${name} run`)
-    const isGuess = !script && membersOf(files, '').some((folder) => manifestScripts(files.read(`${folder}/package.json`)).has('test'))
+    const members = membersOf(files, '')
+    const tested = members.filter((folder) => manifestScripts(files.read(`${folder}/package.json`)).has('test'))
+    const isGuess = !script && tested.length > 0
     const own = name === 'npm' ? 'npm test' : `${name} run test`
-    const workspace = providedBy === 'corepack' ? 'yarn workspaces foreach --all run test' : workspaceTests[name]
+    const all = providedBy === 'corepack' ? 'yarn workspaces foreach --all run test' : workspaceTests[name]
+    // Yarn 1 fails at the first package that lacks the script.
+    const needsList = name === 'yarn' && providedBy !== 'corepack' && tested.length < members.length
+    const workspace = needsList ? tested.map((folder) => `yarn --cwd ${shellWord(folder)} run test`).join('\n') : all
     return {
       ...(providedBy && { setup: `npm install --global --force ${providedBy}` }),
       install,
