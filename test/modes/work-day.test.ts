@@ -146,7 +146,7 @@ withOwnDocker('a random day in a work tree', () =>
         const { id } = await json('hold add evidence --reason evidence')
         expect((await cli(`stop ${box.id}`)).status, story(box)).toBe(7)
         await docker('rename', 'evidence', box.cloudID)
-        await check()
+        expect(await docker('exec', box.cloudID, 'cat', 'mine'), story(box)).toContain('mine')
         await ok(`hold remove ${id}`)
         await ok(`stop ${box.id}`)
         await check((one) => one === box)

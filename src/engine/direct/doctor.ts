@@ -47,9 +47,10 @@ export const doctorDirect = async (runtime: DirectRuntime, provider: string | un
   const { context, actor } = runtime
   const backends = await Promise.all((await placesOf(runtime, provider)).map((place) => checkBackend(runtime, place)))
   const report = await cleanupDirect(runtime, { mode: 'report', provider, waitMs: 0, confirmed: [] })
-  const { waiting } = await expiredBoxes(runtime, 0)
+  // The report names a failed read. A box may wait then, so no advice names cleanup.
+  const mayWait = (await expiredBoxes(runtime, 0).catch(() => null))?.waiting.length !== 0
   const stopOf = (leaseID: string): string => stopCommand([{ leaseID, isClaimedElsewhere: isClaimedElsewhere(runtime, leaseID) }])
-  const retry = waiting.length > 0 ? '"leasehold stop ID" for each of these leases' : '"leasehold cleanup"'
+  const retry = mayWait ? '"leasehold stop ID" for each of these leases' : '"leasehold cleanup"'
   const records = await context.store.read(async (session) => {
     const installation = await checkInstallation(session, actor)
     // Nothing retries a direct removal in the background.
@@ -59,7 +60,7 @@ export const doctorDirect = async (runtime: DirectRuntime, provider: string | un
     return [...removals, await checkFreezes(session, actor, installation.level !== 'error'), installation]
   })
   const signIns = backends.flat().filter(({ name }) => /: (?:credentials|account|engine)$/.test(name))
-  const checks = directChecks(report, waiting.length > 0 ? stopOf : undefined)
+  const checks = directChecks(report, mayWait ? stopOf : undefined)
   const boxes = checks.filter((check) => check.name !== 'inventory' || !signIns.some((signIn) => repeats(check, signIn)))
   return [...backends.flat(), ...boxes, ...records]
 }
