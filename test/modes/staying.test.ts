@@ -40,7 +40,7 @@ withOwnDocker('a box that still waits', () =>
         expect.stringContaining(`${id} (asleep) waits until`),
         expect.stringContaining('reason=waiting'),
       ])
-      await ok('cleanup --dry-run', 'a', {}, decline)
+      expect((await ok('cleanup --dry-run', 'a', {}, decline)).out).toMatch(/^delete .*waits until/)
       expect(await boxes()).toEqual({ asleep: 'stopped' })
       await ok('cleanup --yes', 'a', {}, decline)
       expect([questions.length, await boxes()]).toEqual([1, {}])
@@ -51,7 +51,7 @@ withOwnDocker('a box that still waits', () =>
       const other = await openComputer('direct', await dockerEngine())
       await Promise.all([mine.pass(7 * day), other.pass(7 * day)])
       expect((await other.ok('cleanup')).err).not.toContain('--adopt-expired')
-      await other.ok('cleanup --adopt-expired')
+      expect((await other.ok('cleanup --adopt-expired')).out).toContain('reason=waiting')
       expect(await mine.boxes()).toEqual({ asleep: 'stopped' })
       await other.pass(40)
       await other.ok('cleanup --adopt-expired')
@@ -95,6 +95,18 @@ withDocker("a detached command's output", () =>
       expect(await boxes()).toEqual({ ends: 'stopped', runs: 'stopped', none: 'stopped' })
       await docker('rm', (await json('status ends')).cloudID)
       expect(await cli('logs ends')).toMatchObject({ status: 1, err: expect.stringContaining('is lost') })
+    })
+
+    it('is replaced from another branch of a shared box only after it was read', async () => {
+      const { ok, cli, json, home, docker } = await openWorkTree('direct')
+      home(`printf 'reuse: worktree\\n' > .leasehold.yml`)
+      await ok('run --detach -- echo main')
+      const { id, cloudID } = await json('status .')
+      await expect.poll(() => docker('exec', cloudID, 'cat', `/dev/shm/.leasehold-${id}/status`)).toMatch(/^0 /)
+      home('git checkout -qb other')
+      expect(await cli('run --detach -- echo other')).toMatchObject({ status: 2, err: expect.stringContaining('unread output') })
+      expect((await ok('logs .')).out).toBe('main\n')
+      await ok('run --detach -- echo other')
     })
 
     it('keeps the box from a stop on another branch until kill has stopped the command', async () => {

@@ -9,7 +9,7 @@ import { BoxError, hasCode } from '../errors.ts'
 import { programName, recordRun } from '../lease/record-run.ts'
 import { firstLines, runScript, startScript as startInBox } from '../script.ts'
 import { isProcessBox } from '../transport.ts'
-import { noteRead, recordingStart } from './record.ts'
+import { isUnread, isUnreadOnOtherBranch, noteRead, recordingStart } from './record.ts'
 import { busyStatus, killScript, onceScript, readScript, startScript, unwritableStatus } from './scripts.ts'
 
 export interface DetachedCommand {
@@ -177,6 +177,15 @@ const requireProgram = async (connection: Connection, command: DetachedCommand):
   throwIfNoProgram(status, firstLines(stderr) || `exit status ${status}`)
 }
 
+/** A start deletes the previous command's output. @throws BoxError detached_running if that is another branch's, and still unread */
+const checkUnread = async (context: BoxContext, { lease }: Connection, previous: Detached | null): Promise<void> => {
+  if (previous === null || previous.state === 'running' || !isUnread(context, lease, previous.id)) return
+  const name = previous.job ?? previous.program
+  if (!(await isUnreadOnOtherBranch(context, lease))) return context.reporter.info(`replacing the unread output of ${name}`)
+  const why = `lease ${lease.id} has the unread output of ${name}, which another branch started`
+  throw new BoxError('detached_running', `${why}. Read it with "leasehold logs ${lease.slug}", or add --replace`, { why })
+}
+
 const mostReplacements = 5
 
 /** `startDetached`, after recording how the lease's previous command ended, because the start deletes its status. */
@@ -193,7 +202,9 @@ export const replaceDetached = async (
   for (let tries = 1; ; tries += 1) {
     if (ifRunning === 'replace' && (await killDetached(connection, signal))) context.reporter.info('stopped the previous detached command')
     // The start reports a box that cannot be read.
-    await recordEnd(context, connection, await readDetached(connection, { signal }).catch(() => null), signal)
+    const previous = await readDetached(connection, { signal }).catch(() => null)
+    await recordEnd(context, connection, previous, signal)
+    if (ifRunning === 'fail') await checkUnread(context, connection, previous)
     try {
       return await start()
     } catch (error) {

@@ -38,6 +38,12 @@ export const noteRead = (context: BoxContext, lease: LeaseView, id: string): voi
   }
 }
 
+/** Whether the command with this id was started from this data folder, and its end has not been shown. */
+export const isUnread = (context: BoxContext, lease: LeaseView, id: string): boolean => {
+  const note = recordOf(context, lease).read()
+  return note?.id === id && note.state === 'unread'
+}
+
 /** In a box that all branches share: whether another branch than the caller's has started a command that is still unread. */
 export const isUnreadOnOtherBranch = async (context: BoxContext, lease: LeaseView): Promise<boolean> => {
   const branch = recordOf(context, lease).read()?.branch

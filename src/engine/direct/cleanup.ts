@@ -13,6 +13,7 @@ import {
   decideCleanup,
   decideUnclaimed,
   verdictOf,
+  withIgnoredWait,
   type CleanupFacts,
   type CleanupReport,
   type CleanupRow,
@@ -165,7 +166,8 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   const stay = due && stayFor(obeysWaits ? 'automatic' : 'cleanup', due.stays, now)
   const decided = claim === null ? verdictOf('never_made') : await classify(run, record, { claim, nowMs: now, stay })
   const verdict = run.graceMs === undefined ? decided : onlyIfStopped(decided)
-  if (run.mode === 'report' || !changesSomething(verdict)) return verdict
+  if (!changesSomething(verdict)) return verdict
+  if (run.mode === 'report') return withIgnoredWait(verdict, due?.isBeingDeleted === false ? stayFor('automatic', due.stays, now) : null)
   try {
     if (claim && verdict.reason === 'engine_reset') return await forget(runtime, file, claim, verdict)
     await order(runtime, record, claim, verdict, now)
@@ -222,8 +224,9 @@ const unrecordedBoxes = async ({ runtime, listings, claims }: CleanupRun, report
   return rows
 }
 
-/** The unclaimed boxes whose listed labels show that they have expired, by their rows. */
-const expiredAmong = async ({ runtime, listings }: CleanupRun, rows: readonly CleanupRow[]): Promise<Map<CleanupRow, Unclaimed>> => {
+/** The unclaimed boxes whose listed labels show that they have expired, by their rows. With `adopt-expired`, a row says if its box waits. */
+const expiredAmong = async (run: CleanupRun, rows: readonly CleanupRow[]): Promise<Map<CleanupRow, Unclaimed>> => {
+  const { runtime, listings } = run
   const now = surelyReached(await timeOf(runtime))
   const expired = new Map<CleanupRow, Unclaimed>()
   const unclaimed = rows.filter(({ reason }) => reason === 'unclaimed')
@@ -238,7 +241,10 @@ const expiredAmong = async ({ runtime, listings }: CleanupRun, rows: readonly Cl
       }
       const { leaseID, provider, cloudID } = unclaimedBox
       const row = unclaimed.find((one) => one.leaseID === leaseID && one.provider === provider && one.cloudID === cloudID)
-      if (row && decideUnclaimed(groupOf(unclaimedBox), now).action === 'delete') expired.set(row, unclaimedBox)
+      if (row === undefined) continue
+      const verdict = decideUnclaimed(groupOf(unclaimedBox), now)
+      if (verdict.action === 'delete') expired.set(row, unclaimedBox)
+      else if (verdict.reason === 'waiting' && run.unclaimed === 'adopt-expired') Object.assign(row, verdict)
     }
   return expired
 }

@@ -98,6 +98,12 @@ const labelledStay = (labels: Readonly<Record<string, string>>, nowMs: number): 
 export const waitText = ({ reason, until }: Stay): string =>
   reason === 'waiting' ? `waits until ${iso(until)}` : `${stayReasons[reason]}, and waits until ${iso(until)}`
 
+/** For a dry run: adds the wait that a typed `cleanup` would cut short. */
+export const withIgnoredWait = <V extends CleanupVerdict>(verdict: V, stay: Stay | null): V =>
+  stay !== null && verdict.reason in directReasons
+    ? { ...verdict, why: `${verdict.why}; without a typed cleanup it ${waitText(stay)}` }
+    : verdict
+
 /** The expiry rules, the wait and the keep rule for a box without a local claim. Its user was never asked, so it is kept like an orphan. */
 export const decideUnclaimed = ({ head, others, ownerKind, cascadeKinds, creatingMs }: UnclaimedGroup, nowMs: number): CleanupVerdict => {
   const labels = head.labels ?? null
