@@ -21,6 +21,8 @@ export const exemptions = {
   'is run by test/library/returns.test.ts': ['box/tree/abandoned.ts: End it with', 'count as unsaved until you repeat'],
   'is run by test/modes/waking.test.ts': ['To enter it and reach'],
   'is printed in test/modes/repair.test.ts': ['It keeps its files, so retry'],
+  'is printed in test/modes/staying.test.ts': ['shows its output, and', 'Read it with', 'no hold was added'],
+  'needs a failed deletion beside a box that waits': ['for each of these leases'],
   'is run by test/modes/develop.test.ts': ['leasing/run/watch.ts: Run'],
   'needs a wait of 30 seconds or more in real time': [
     'any remaining resources are being deleted',
