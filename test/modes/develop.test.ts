@@ -107,7 +107,7 @@ withDocker('developing in a box', () => {
       home('git checkout -q --detach')
       expect((await ok('run -- hostname')).err).toContain('new box')
       home('git checkout -q main')
-      expect([(await ok('stop --reuse .')).err, Object.keys(await boxes()).length]).toEqual([expect.stringContaining('another branch'), 1])
+      expect([(await ok('stop --reuse .')).err, Object.keys(await boxes()).length]).toEqual([expect.stringContaining('or unread'), 1])
       expect((await ok('logs .')).out).toBe('result\n')
       await ok('stop --reuse .')
       expect(await boxes()).toEqual({})

@@ -84,7 +84,7 @@ withEachEngine('waking', () =>
         },
         'did not start again',
       ],
-    ])('is replaced, and keeps its deletion time, if it %s', async (_, change, why) => {
+    ])('is replaced, and is deleted no sooner, if it %s', async (_, change, why) => {
       const computer = await open()
       const { id, ok, json, pass } = computer
       await pass(40)
@@ -92,7 +92,9 @@ withEachEngine('waking', () =>
       await change(computer)
       expect((await ok('run -- test ! -e /notes')).err).toContain(why)
       await pass(2)
-      expect((await json(`status ${id}`)).expired).toEqual({ ...expired, wakes: false })
+      const [hold] = await json('hold list --all')
+      const cleanupAt = hold ? new Date(Date.parse(hold.until) + 7 * day * 60_000).toISOString() : expired.cleanupAt
+      expect((await json(`status ${id}`)).expired).toEqual({ ...expired, cleanupAt, wakes: false })
       expect((await json('cleanup')).decisions).toContainEqual(expect.objectContaining({ leaseID: id, outcome: 'gone' }))
     })
 
