@@ -101,11 +101,14 @@ it('tries a failed release again, and names no flag for a capped TTL', async () 
   expect(warnings.splice(0)).toEqual(['ttlSeconds 1000000 is above the cap and was set to 86400'])
 })
 
-it('reminds the next create of an expired box, if automatic cleanup is off', async () => {
+it('reminds the next create of an expired box that no program has open, if automatic cleanup is off', async () => {
+  const left = await openBox(world.options)
+  await left.detach()
+  onTestFinished(() => world.cli(['stop', left.id, '--reclaim']))
   const database = new DatabaseSync(join(world.root, 'direct/leasehold.db'), { timeout: 10_000 })
   database.exec('update clock set offset_ms = 86400000')
   database.close()
   const environment = { ...world.options.environment, LEASEHOLD_AUTO_CLEANUP: 'off' }
   await (await openBox({ ...world.options, environment, onWarning })).release()
-  expect(warnings).toEqual([expect.stringMatching(/^1 expired lease .*leasehold cleanup/)])
+  expect(warnings).toEqual([expect.stringMatching(`^1 expired lease .*leasehold stop ${left.id}`)])
 })

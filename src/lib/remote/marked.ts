@@ -204,6 +204,9 @@ const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Sessio
   void channel.closed.then(() => {
     wasCut = marks.writable.size > 0 && !relay.tty && !hasReaderLeft
   })
+  // A caller that has abandoned the command reads no more output.
+  if (relay.done.aborted) closed.resolve()
+  relay.done.addEventListener('abort', () => closed.resolve())
   const discarded = await readLateOutput(channel, marks, closed.promise)
   const late = wasCut ? cutLateOutput : discarded
   if (relay.tty) await channel.closed
