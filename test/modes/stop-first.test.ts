@@ -13,7 +13,8 @@ withDocker('a Docker box', () =>
     ])('%s after the TTL has ended its run', async (_, CI, flags, left) => {
       const { environment, begin, cli, ok, pass, boxes, read } = await openComputer('direct', await dockerEngine())
       environment.CI = CI
-      const client = await begin(`--slug one${flags}`)
+      // No heartbeat is sent while the clock jumps, so a shorter idle timeout would be the recorded end.
+      const client = await begin(`--slug one --idle 90m${flags}`)
       await ok('ssh one -- echo mine > notes')
       await pass(100)
       await cli('heartbeat one')
