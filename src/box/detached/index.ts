@@ -201,8 +201,12 @@ export const replaceDetached = async (
   if (ifRunning === 'replace') await requireProgram(connection, command)
   for (let tries = 1; ; tries += 1) {
     if (ifRunning === 'replace' && (await killDetached(connection, signal))) context.reporter.info('stopped the previous detached command')
-    // The start reports a box that cannot be read.
-    const previous = await readDetached(connection, { signal }).catch(() => null)
+    const previous = await readDetached(connection, { signal }).catch(async (error: unknown) => {
+      // The start reports a box that cannot be read, but it would also delete another branch's unread output.
+      if (ifRunning === 'fail' && (await isUnreadOnOtherBranch(context, connection.lease)))
+        throw new BoxError('start_failed', `the command was not started, because the previous one cannot be read: ${messageOf(error)}`)
+      return null
+    })
     await recordEnd(context, connection, previous, signal)
     if (ifRunning === 'fail') await checkUnread(context, connection, previous)
     try {

@@ -1,4 +1,5 @@
 /** Lists the tests outside the chosen workflow job that the draft leaves out: those of other jobs, scripts and packages. */
+import { parentOf } from '../sync.ts'
 import { callsOf } from './calls.ts'
 import { bare } from './commands.ts'
 import { type Coverage, coversCalls, findsFile, isWithin, namesFile, testCalls } from './coverage.ts'
@@ -58,8 +59,6 @@ export const otherSuites = (files: Files, { folder }: Project, { others }: Entry
     })
 }
 
-const folderOf = (path: string): string => path.replace(/\/?[^/]*$/, '')
-
 const nodeRunners = /\b(jest|vitest|mocha|ava|tap|karma|playwright|cypress|node --test)\b/
 
 const mostFolders = 10
@@ -83,7 +82,7 @@ export const otherProjects = (files: Files, main: Project, tooling: Tooling, cov
   return languages.flatMap((language) => {
     const tests = paths.filter((path) => language.testFiles.test(path) && (language.testMark?.test(files.read(path) ?? '') ?? true))
     const manifests = paths.filter((path) => language.manifests.includes(path.replace(/.*\//, '')))
-    const folders = [...new Set(manifests.map(folderOf))].toSorted((a, b) => b.length - a.length)
+    const folders = [...new Set(manifests.map(parentOf))].toSorted((a, b) => b.length - a.length)
     const byFolder = Map.groupBy(tests, (test) => folders.find((folder) => isWithin(folder, test)))
     const left = [...byFolder].flatMap(([folder, own]) =>
       folder === undefined || own.some((test) => isReached(language, folder, test)) ? [] : [{ folder, example: own[0] }],
