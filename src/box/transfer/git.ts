@@ -44,8 +44,10 @@ export const gitIn =
       // An unpacked archive brings its own .git/config, in which this key names a program.
       const safely = ['-c', 'core.fsmonitor=false', ...trusting(folder, environment[workspaceVariable])]
       execFile('git', [...safely, ...words], options, (error, stdout, stderr) => {
+        // diff-files skips a file that it cannot check, and only says so.
+        if (words.includes('diff-files') && stderr !== '') reject(failure(folder, stderr))
         // Status 1 of check-ignore means that no path matched.
-        if (error === null || (error.code === 1 && words.includes('check-ignore'))) resolve(stdout)
+        else if (error === null || (error.code === 1 && words.includes('check-ignore'))) resolve(stdout)
         else reject(error.code === 'ENOENT' ? invalidSync('needs git, which was not found; install it') : failure(folder, stderr))
       })
         .stdin?.on('error', () => {})

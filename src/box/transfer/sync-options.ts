@@ -27,17 +27,18 @@ export interface CheckedTree {
 
 export const defaultLimitBytes = 500e6
 
-/** @param gitFolder where the files of the box's `.git` are kept; null leaves them out */
+/** @param ownFolder for the cache of the work tree, and the files of the box's `.git`; null leaves those out */
 export const readSyncTree = async (
   place: { folder: string; environment: Environment },
   { git, limitBytes = defaultLimitBytes, excludes }: SyncOptions,
-  gitFolder: string | null,
+  ownFolder: string | null,
   purpose: 'send' | 'measure' = 'send',
 ): Promise<WorkTree> => {
-  const tree = await readWorkTree(place, limitBytes, excludes)
-  if (!git || gitFolder === null) return tree
+  const cacheFile = ownFolder !== null && purpose === 'send' ? join(ownFolder, 'tree-cache.json') : undefined
+  const tree = await readWorkTree(place, limitBytes, excludes, cacheFile)
+  if (!git || ownFolder === null) return tree
   const { addGitFolder } = await import('./git-folder.ts')
-  tree.warnings = await addGitFolder(tree, gitFolder, place.environment, purpose === 'send' ? limitBytes : 0)
+  tree.warnings = await addGitFolder(tree, join(ownFolder, 'git'), place.environment, purpose === 'send' ? limitBytes : 0)
   checkSize(tree, limitBytes)
   return tree
 }

@@ -1,11 +1,12 @@
 /** Lists the tracked and unignored files of a git work tree, without following links. */
 import { constants, existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isChildOf, parentOf } from '../../model/repo/sync.ts'
 import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
 import { type Git, gitIn, withoutRepository } from './git.ts'
+import { readTracked, type TreeCache } from './tree-cache.ts'
 
 export interface LocalFile {
   size: number
@@ -54,12 +55,17 @@ const excludeOptions = (patterns: readonly string[], below: string): string[] =>
     return path.startsWith(below) ? [`--exclude=/${path.slice(below.length)}`] : []
   })
 
+interface Listing {
+  /** The files and folders to list. Default: all. */
+  only?: readonly string[] | undefined
+  cache?: TreeCache | undefined
+}
+
 /**
  * Includes submodules and nested repositories, each by its own ignore rules.
  * @param below empty, or a folder with a final slash
- * @param only the files and folders to list. Default: all
  */
-const listFiles = async (tree: WorkTree, below: string, env: Environment, only: readonly string[] = []): Promise<void> => {
+const listFiles = async (tree: WorkTree, below: string, env: Environment, { only = [], cache }: Listing = {}): Promise<void> => {
   const inRepository = gitIn(join(tree.root, below), env)
   const git: Git = (words) => inRepository(only.length === 0 ? words : ['--literal-pathspecs', ...words, '--', ...only])
   const excludes = excludeOptions(tree.excludes, below)
@@ -72,9 +78,9 @@ const listFiles = async (tree: WorkTree, below: string, env: Environment, only: 
     return known
   }
   const [nested, notFiles, nowMs] = [new Set<string>(), new Set<string>(), Date.now()]
-  const add = async (...which: string[]): Promise<void> => {
-    const lines = (await git(['ls-files', '-z', '-t', ...which])).split('\0')
-    for (let at = 0, parent = ''; at < lines.length - 1; at += 1) {
+  const list = async (...which: string[]): Promise<string[]> => (await git(['ls-files', '-z', '-v', ...which])).split('\0').slice(0, -1)
+  const read = async (lines: readonly string[]): Promise<void> => {
+    for (let at = 0, parent = ''; at < lines.length; at += 1) {
       // The box is listed meanwhile, and its streams need the event loop.
       if (at % 1000 === 999) await nextTurn()
       const line = lines[at] as string
@@ -87,11 +93,13 @@ const listFiles = async (tree: WorkTree, below: string, env: Environment, only: 
       else if (stat === undefined && path.includes('\uFFFD'))
         throw invalidSync(`cannot send ${path}: its name is not UTF-8. Rename or ignore it`)
       else if (stat?.isDirectory() && existsSync(join(tree.root, path, '.git'))) nested.add(path)
-      else if (line.startsWith('S')) tree.absent.sparse.push(path)
+      else if (/^s/i.test(line)) tree.absent.sparse.push(path)
       else notFiles.add(path)
     }
   }
-  await Promise.all([add('--cached'), add('--others', '--exclude-standard', ...excludes)])
+  const untracked = list('--others', '--exclude-standard', ...excludes).then(read)
+  const tracked = cache ? readTracked(cache, tree, { git, list: () => list('--cached'), read }) : list('--cached').then(read)
+  await Promise.all([tracked, untracked])
   if (notFiles.size > 0 && existsSync(join(tree.root, below, '.gitmodules')))
     for (const [, name = ''] of (await git(['ls-files', '-z', '--stage'])).matchAll(/(?<=^|\0)160000 [^\t]+\t([^\0]+)/g))
       if (notFiles.has(below + name)) tree.absent.submodules.push(below + name)
@@ -116,13 +124,24 @@ export const checkSize = ({ files }: WorkTree, limitBytes: number): void => {
   )
 }
 
-/** @throws BoxError invalid_input outside a work tree, or if the files exceed `limitBytes` */
+/** Git separates the two paths by a line break, so the index is unknown if a path contains one. */
+const locate = async (git: Git): Promise<{ root: string; index?: string }> => {
+  const [root, index, ...rest] = (await git(['rev-parse', '--show-toplevel', '--git-path', 'index'])).split('\n')
+  if (root && index && rest.length === 1) return { root, index }
+  return { root: (await git(['rev-parse', '--show-toplevel'])).replace(/\n$/, '') }
+}
+
+/**
+ * @param cacheFile where to keep the results for the next read
+ * @throws BoxError invalid_input outside a work tree, or if the files exceed `limitBytes`
+ */
 export const readWorkTree = async (
   { folder, environment }: { folder: string; environment: Environment },
   limitBytes: number,
   excludes: readonly string[] = [],
+  cacheFile?: string,
 ): Promise<WorkTree> => {
-  const root = (await gitIn(folder, environment)(['rev-parse', '--show-toplevel'])).replace(/\n$/, '')
+  const { root, index } = await locate(gitIn(folder, environment))
   const prefix = relative(realpathSync.native(root), realpathSync.native(folder))
   const isOutside = prefix === '..' || prefix.startsWith('../')
   const tree: WorkTree = {
@@ -133,7 +152,8 @@ export const readWorkTree = async (
     excludes,
     absent: { sparse: [], submodules: [] },
   }
-  await listFiles(tree, '', environment)
+  const cache = cacheFile && index ? { file: cacheFile, index: resolve(realpathSync.native(folder), index) } : undefined
+  await listFiles(tree, '', environment, { cache })
   checkSize(tree, limitBytes)
   return tree
 }
@@ -143,11 +163,6 @@ export const rereadWorkTree = async ({ root, environment, excludes }: WorkTree, 
   const tree: WorkTree = { root, prefix: '', files: new Map(), environment, excludes, absent: { sparse: [], submodules: [] } }
   const outermostRepository = (path: string): string | undefined =>
     path === '' ? undefined : (outermostRepository(parentOf(path)) ?? (existsSync(join(root, path, '.git')) ? path : undefined))
-  await listFiles(
-    tree,
-    '',
-    environment,
-    only?.map((path) => outermostRepository(path) ?? path),
-  )
+  await listFiles(tree, '', environment, { only: only?.map((path) => outermostRepository(path) ?? path) })
   return tree
 }

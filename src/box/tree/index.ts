@@ -1,7 +1,6 @@
 /** A caller's use of the tree in a box: the sync and the install. */
 import { statSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../client/errors.ts'
 import { unlessAborted } from '../../lib/deadline.ts'
@@ -90,7 +89,7 @@ const takeCheckedTree = (sync: SyncOptions, record: string): WorkTree | null => 
 const send = async (context: BoxContext, connection: Connection, options: TreeOptions): Promise<Synced> => {
   const { sync, signal } = options
   const root = repositoryRoot(context.folder)
-  const gitFolder = join(checkoutFolder(context, connection.lease, root), 'git')
+  const ownFolder = checkoutFolder(context, connection.lease, root)
   const label = `${hostname()}:${root}`.replaceAll(/\p{C}/gu, '?')
   const run: Run | undefined = options.run && { ...options.run, kind: sync.back ? 'returning' : 'attached', label }
   const pairing = { ...pairingOf(context, connection, options.isUnused), waits: options.waits, limitBytes: sync.limitBytes }
@@ -101,7 +100,7 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
   try {
     signal.throwIfAborted()
     if (run?.kind === 'returning' && options.earlierEdits === 'return') await returnEarlierEdits(context, connection, { sync, signal, run })
-    const readTree = async (): Promise<WorkTree> => takeCheckedTree(sync, pairing.record) ?? (await readSyncTree(context, sync, gitFolder))
+    const readTree = async (): Promise<WorkTree> => takeCheckedTree(sync, pairing.record) ?? (await readSyncTree(context, sync, ownFolder))
     const syncing = connection.retrying(session.signal, (shell) => syncTree(shell, readTree, pairing, run))
     const synced = await context.reporter.during('sync', syncing)
     reportTransfer(context.reporter, synced)
