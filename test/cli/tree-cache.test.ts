@@ -60,6 +60,9 @@ it.each([
   ['edits that git is told to ignore', 'echo more >> assumed; echo more >> skipped; echo present > sparse'],
   ['an edit that was staged', 'echo staged > many/9; git add many/9'],
   ['a file that left the index', 'git rm -q --cached many/10; echo 10 > .gitignore'],
+  ['a lost copy of the index', 'rm ../cache.json.index; echo longer > many/13'],
+  ['a copy of the index that was cut short', 'truncate -s 5000 ../cache.json.index; echo longer > many/14'],
+  ['an empty copy of the index', ': > ../cache.json.index; echo longer > many/15'],
   ['a cache that was cut short', 'truncate -s 5000 ../cache.json; echo longer > many/11'],
 ])('notices %s', async (_change, script) => {
   sh(folder, script)

@@ -5,14 +5,22 @@
  * neither then nor now has not changed in between. Git compares whole seconds, so a file that was new at the time is not kept; nor is one
  * that git does not check, because of `assume-unchanged` or `skip-worktree`.
  */
-import { readFileSync, statSync, writeFileSync } from 'node:fs'
-import type { Git } from './git.ts'
+import { copyFileSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { gitIn } from './git.ts'
 import type { LocalFile, WorkTree } from './work-tree.ts'
 
 export interface TreeCache {
+  /** An absolute path. */
   file: string
   /** Git's index. */
   index: string
+}
+
+export interface TrackedReader {
+  /** @returns the entries of the index, as lines of `git ls-files -v` */
+  list(): Promise<string[]>
+  /** Puts the files of these entries into the tree. */
+  read(entries: readonly string[]): Promise<void>
 }
 
 /** Columns parse faster than rows. */
@@ -26,7 +34,7 @@ interface Stored {
   entries: string[]
 }
 
-/** An entry is a line of `git ls-files -v`. This tag marks the files that git checks. */
+/** Starts the entry of a file that git checks. */
 const checkedTag = 'H '
 
 /** With fewer files, another start of git costs more than it saves. */
@@ -38,85 +46,75 @@ const keyOf = ({ index }: TreeCache, { excludes }: WorkTree): string | undefined
   return stat && [stat.ino, stat.size, stat.mtimeNs, stat.ctimeNs, JSON.stringify(excludes)].join(' ')
 }
 
-/** @returns null if git fails */
-const changedPaths = (git: Git): Promise<Set<string> | null> => {
+/** Git hashes and filters the files that are as new as its index, such as all of a new clone. So it gets a copy without a time. */
+const indexCopy = ({ file }: TreeCache): string => `${file}.index`
+
+const changedPaths = async (cache: TreeCache, { root, environment }: WorkTree): Promise<Set<string>> => {
+  // Git takes a missing index for an empty one.
+  statSync(indexCopy(cache))
+  const git = gitIn(root, { ...environment, GIT_INDEX_FILE: indexCopy(cache) })
   const strictly = ['-c', 'core.trustctime=true', '-c', 'core.checkStat=default']
-  return git([...strictly, 'diff-files', '-z', '--name-only', '--ignore-submodules=dirty']).then(
-    (output) => new Set(output.split('\0')),
-    () => null,
-  )
+  const output = await git([...strictly, 'diff-files', '-z', '--name-only', '--ignore-submodules=dirty'])
+  return new Set(output.split('\0'))
 }
 
-/** @returns null if the cache is missing, damaged or outdated, or git fails */
-const load = async (file: string, key: string, git: Git): Promise<{ stored: Stored; changed: Set<string> } | null> => {
-  try {
-    const text = readFileSync(file, 'utf8')
-    if (!text.startsWith(`{"key":${JSON.stringify(key)},`)) return null
-    const asking = changedPaths(git)
-    const stored = JSON.parse(text) as Stored
-    const changed = await asking
-    return changed && { stored, changed }
-  } catch {
-    return null
-  }
+/** @returns null if the cache is outdated. @throws if it is missing or damaged, or git fails */
+const load = async (cache: TreeCache, tree: WorkTree, key: string): Promise<{ stored: Stored; changed: Set<string> } | null> => {
+  const text = readFileSync(cache.file, 'utf8')
+  if (!text.startsWith(`{"key":${JSON.stringify(key)},`)) return null
+  const parse = async (): Promise<Stored> => JSON.parse(text) as Stored
+  const [changed, stored] = await Promise.all([changedPaths(cache, tree), parse()])
+  return { stored, changed }
 }
 
-/** Puts the unchanged files into `files`. @returns the entries that remain to be read */
-const restore = (stored: Stored, changed: ReadonlySet<string>, files: WorkTree['files']): string[] => {
-  const { paths, sizes, times, versions, entries } = stored
+/** Puts the unchanged files into the tree. @returns the entries that remain to be read */
+const restore = ({ paths, sizes, times, versions, entries }: Stored, changed: ReadonlySet<string>, { files }: WorkTree): string[] => {
   paths.forEach((path, at) => {
     if (changed.has(path)) entries.push(checkedTag + path)
-    else files.set(path, { size: sizes[at], modifiedMs: times[at], version: versions[at] } as LocalFile)
+    // In the order of `localFile`, whose sizes are floats, V8 would convert all of these objects.
+    else files.set(path, { version: versions[at], size: sizes[at], modifiedMs: times[at] } as LocalFile)
   })
   return entries
 }
 
-const keepable = (entry: string, { files }: WorkTree, changed: ReadonlySet<string>): LocalFile | undefined => {
+const fileToKeep = (entry: string, { files }: WorkTree, changed: ReadonlySet<string>): LocalFile | undefined => {
   const path = entry.slice(checkedTag.length)
   const file = entry.startsWith(checkedTag) && !changed.has(path) ? files.get(path) : undefined
   return file?.version ? file : undefined
 }
 
-const save = (file: string, key: string, entries: readonly string[], keep: (entry: string) => LocalFile | undefined): void => {
+/** Git is asked after the files were read, so that one which changed meanwhile is not kept. */
+const save = async (cache: TreeCache, tree: WorkTree, key: string, entries: readonly string[]): Promise<void> => {
+  for (const file of [cache.file, indexCopy(cache)]) rmSync(file, { force: true })
+  copyFileSync(cache.index, indexCopy(cache))
+  utimesSync(indexCopy(cache), 0, 0)
+  if (keyOf(cache, tree) !== key) return
+  const changed = await changedPaths(cache, tree)
   const stored: Stored = { key, paths: [], sizes: [], times: [], versions: [], entries: [] }
   for (const entry of entries) {
-    const kept = keep(entry)
-    if (!kept) {
+    const file = fileToKeep(entry, tree, changed)
+    if (!file) {
       stored.entries.push(entry)
       continue
     }
     stored.paths.push(entry.slice(checkedTag.length))
-    stored.sizes.push(kept.size)
-    stored.times.push(kept.modifiedMs)
-    stored.versions.push(kept.version)
+    stored.sizes.push(file.size)
+    stored.times.push(file.modifiedMs)
+    stored.versions.push(file.version)
   }
-  try {
-    writeFileSync(file, JSON.stringify(stored), { mode: 0o600 })
-  } catch {
-    // The next sync reads every file again.
-  }
+  writeFileSync(cache.file, JSON.stringify(stored), { mode: 0o600 })
 }
 
-export interface TrackedReader {
-  git: Git
-  list(): Promise<string[]>
-  /** Puts the files of these entries into the tree. */
-  read(entries: readonly string[]): Promise<void>
-}
-
-/** Puts the tracked files of the outermost repository into the tree, and renews the cache if that would spare many reads. */
+/** Puts the outermost repository's tracked files into the tree. A cache that cannot be read or written only costs time. */
 export const readTracked = async (cache: TreeCache, tree: WorkTree, reader: TrackedReader): Promise<void> => {
   const key = keyOf(cache, tree)
   if (key === undefined) return reader.read(await reader.list())
-  const isSameIndex = (): boolean => keyOf(cache, tree) === key
-  const loaded = await load(cache.file, key, reader.git)
-  const known = isSameIndex() ? loaded : null
-  const entries = known ? restore(known.stored, known.changed, tree.files) : await reader.list()
+  const known = await load(cache, tree, key).catch(() => null)
+  const entries = known ? restore(known.stored, known.changed, tree) : await reader.list()
   await reader.read(entries)
-  const changedBefore = known?.changed ?? new Set<string>()
-  if (entries.filter((entry) => keepable(entry, tree, changedBefore)).length < leastFiles) return
+  const changed = known?.changed ?? new Set<string>()
+  const spared = entries.filter((entry) => fileToKeep(entry, tree, changed))
+  if (spared.length < leastFiles) return
   const all = known ? await reader.list() : entries
-  // Git is asked after the reads, so that a file which changed during them is not kept.
-  const changed = await changedPaths(reader.git)
-  if (changed && isSameIndex()) save(cache.file, key, all, (entry) => keepable(entry, tree, changed))
+  await save(cache, tree, key, all).catch(() => {})
 }

@@ -98,7 +98,7 @@ const listFiles = async (tree: WorkTree, below: string, env: Environment, { only
     }
   }
   const untracked = list('--others', '--exclude-standard', ...excludes).then(read)
-  const tracked = cache ? readTracked(cache, tree, { git, list: () => list('--cached'), read }) : list('--cached').then(read)
+  const tracked = cache ? readTracked(cache, tree, { list: () => list('--cached'), read }) : list('--cached').then(read)
   await Promise.all([tracked, untracked])
   if (notFiles.size > 0 && existsSync(join(tree.root, below, '.gitmodules')))
     for (const [, name = ''] of (await git(['ls-files', '-z', '--stage'])).matchAll(/(?<=^|\0)160000 [^\t]+\t([^\0]+)/g))
@@ -152,7 +152,7 @@ export const readWorkTree = async (
     excludes,
     absent: { sparse: [], submodules: [] },
   }
-  const cache = cacheFile && index ? { file: cacheFile, index: resolve(realpathSync.native(folder), index) } : undefined
+  const cache = cacheFile && index ? { file: resolve(cacheFile), index: resolve(realpathSync.native(folder), index) } : undefined
   await listFiles(tree, '', environment, { cache })
   checkSize(tree, limitBytes)
   return tree
