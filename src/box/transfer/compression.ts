@@ -16,8 +16,8 @@ export const chooseCompression = ({ isLocal }: Shell, listed: string): Compressi
   return listed.includes('gzip') ? 'gzip' : 'none'
 }
 
-/** Shell functions that apply the `Compression` in `$format`. `unpack` replaces its shell, so it must be followed by a pipe. */
-export const compressionFunctions = `pack() { if [ "$format" = none ]; then cat; else "$format" -1c; fi; }
+/** Shell functions that apply the `Compression` in `$format`. Both replace their shell, so at the end of a pipe they need a subshell. */
+export const compressionFunctions = `pack() { if [ "$format" = none ]; then exec cat; else exec "$format" -1c; fi; }
 unpack() { if [ "$format" = none ]; then exec cat; else exec "$format" -dc; fi; }`
 
 const chunkSize = 256 * 1024

@@ -75,7 +75,7 @@ export const findOnBox = async (
 const packScript = `${compressionFunctions}
 format=$1 options=$2
 shift 2
-{ COPYFILE_DISABLE=1 TAR_OPTIONS=--no-unquote tar "$options" - "$@"; echo "_lh_status $?" >&2; } | pack`
+{ COPYFILE_DISABLE=1 TAR_OPTIONS=--no-unquote tar "$options" - "$@"; echo "_lh_status $?" >&2; } | (pack)`
 
 /** What tar says of a folder in which a process is still at work. */
 const notices: [RegExp, string][] = [

@@ -1,13 +1,14 @@
 /** Moves staged files into place in a box. Each file arrives by a rename, so a reader sees the old one or the new one, never a part. */
 
 /**
- * Defines two functions. `receive STAGE` unpacks the archive on stdin, whose last entry must be `names`; a write that failed is repeated,
+ * `receive STAGE` unpacks the archive on stdin, whose last entry must be `names`; a write that failed is repeated,
  * because tar does not always give the system's reason. `merge FROM TO` moves the entries of a folder into another. It descends only into
  * folders that exist on both sides, never through a link, and tries again if another client has just made a folder. Older Rust coreutils
  * move a dangling link only to its full name.
  */
-export const mergeFunctions = `receive() {
-  unpack | { tar -xmopf - -C "$1" && cat > /dev/null; } || { { echo | cat > "$1/probe"; } 2>&1 | sed -n '/cat/p' >&2; return 1; }
+export const mergeFunctions = `extract() { tar -xmopf - -C "$1" && cat > /dev/null; }
+receive() {
+  if [ "$format" = none ]; then extract "$1"; else unpack | extract "$1"; fi || { { echo | cat > "$1/probe"; } 2>&1 | sed -n '/cat/p' >&2; return 1; }
   [ -f "$1/names" ] || { echo 'the archive was cut short' >&2; return 1; }
 }
 move() {

@@ -128,7 +128,8 @@ apply() {
   { printf '\0[]\0'; ctimes < "$stage/placed"; } > "$stage/ctimes" 2> /dev/null
   { cat "$stage/ctimes" >> $state/list; } 2> /dev/null
   printf %s "$mark"
-  cat "$stage/signatures" "$stage/ctimes" | pack
+  set -- "$stage/signatures" "$stage/ctimes"
+  if [ "$format" = none ]; then cat "$@"; else cat "$@" | (pack); fi
 }
 
 await_ending_commands
@@ -153,7 +154,7 @@ while read -r request format size second moved archive || exit; do
   case $request in apply | end | leave) break ;; esac
   { echo >> "$stage/progress"; } 2> /dev/null
   if [ "$format" = none ]; then head -c "$size" | (answer)
-  elif command -v gzip > /dev/null; then head -c "$size" | unpack | answer | pack
+  elif command -v gzip > /dev/null; then head -c "$size" | unpack | answer | (pack)
   else head -c "$size" > /dev/null; fi
   printf %s "$mark"
 done
