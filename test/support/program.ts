@@ -29,11 +29,16 @@ const bundle = async (folder: string): Promise<void> => {
   const isInlined = (id: string) => /^[./]/.test(id) || Object.keys(dependencies).some((name) => `${id}/`.startsWith(`${name}/`))
   const locate = (code: string, id: string) =>
     code.replaceAll(/import\.meta\.(url|dirname)/g, (_, key) => JSON.stringify(key === 'url' ? pathToFileURL(id).href : dirname(id)))
+  const ownLauncher = "packageFile('bin/leasehold')"
+  const startBundle = (code: string) => code.replace(ownLauncher, "new URL('../bin/leasehold', import.meta.url)")
   await build({
     input: join(root, 'src/main.ts'),
     platform: 'node',
     external: (id, importer) => !isInlined(id) && !importer?.includes('/node_modules/'),
-    plugins: [{ name: 'source-locations', transform: { filter: { code: 'import.meta.', id: `${root}/src/**` }, handler: locate } }],
+    plugins: [
+      { name: 'source-locations', transform: { filter: { code: 'import.meta.', id: `${root}/src/**` }, handler: locate } },
+      { name: 'bundled-cleanup', transform: { filter: { code: ownLauncher }, handler: startBundle } },
+    ],
     output: { dir: join(folder, 'bundle'), comments: false },
   })
   // The layout that bin/leasehold takes for a checkout.

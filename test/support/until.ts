@@ -6,15 +6,19 @@ import { setTimeout as sleep } from 'node:timers/promises'
  */
 export const patience = Number(process.env.LEASEHOLD_TEST_PATIENCE ?? '1')
 
-/** Polls until `probe` answers something else than undefined, null or false; throws with `what` after `deadlineMs`, times `patience`. */
+/** A costly probe pauses for longer, so that it leaves the cores to the work that it awaits. */
+const pauseAfter = (probeMs: number): number => Math.min(Math.max(20, 2 * probeMs), 200)
+
+/** Polls until `probe` returns anything but undefined, null or false. Throws with `what` after `deadlineMs` times `patience`. */
 export const until = async <T>(probe: () => T | Promise<T>, what: string, deadlineMs = 25_000): Promise<NonNullable<T>> => {
   const waitMs = deadlineMs * patience
   const end = performance.now() + waitMs
   for (;;) {
+    const start = performance.now()
     const value = await probe()
     if (value !== undefined && value !== null && value !== false) return value
     if (performance.now() > end) throw new Error(`not within ${waitMs} ms: ${what}`)
-    await sleep(20)
+    await sleep(pauseAfter(performance.now() - start))
   }
 }
 
