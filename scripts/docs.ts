@@ -141,7 +141,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   volumeJobImage: {
     flag: '--volume-job-image',
-    text: 'A Node.js 22+ image for the job that [deletes volumes](../guide/prune.md#prune-volumes) on other nodes. It gets the Docker socket, so pin it by digest.',
+    text: 'A Node.js 22+ image for the job that [deletes volumes](prune.md#access-to-the-nodes) on other nodes. It gets the Docker socket, so pin it by digest.',
   },
   nodeEngines: {
     flag: '--node-engines',
