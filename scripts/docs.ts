@@ -38,11 +38,11 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   localBackend: { flag: null, text: 'Create the `process` backend `local` at the first start.' },
   backends: {
     flag: null,
-    text: 'A mapping of names to [declared backends](../guide/operating.md#backends-and-fleets); as JSON in the variable.',
+    text: 'A mapping of names to [declared backends](../guide/operating.md#backends-and-pools); as JSON in the variable.',
   },
   fleets: {
     flag: null,
-    text: 'A mapping of names to [declared fleets](../guide/operating.md#backends-and-fleets); as JSON in the variable.',
+    text: 'A mapping of names to [declared pools](../guide/operating.md#backends-and-pools); as JSON in the variable.',
   },
   projects: {
     flag: null,
@@ -63,12 +63,12 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     flag: null,
     text: "Days to keep sweep reports. Each backend's newest report, and reports that a removal was based on, are always kept.",
   },
-  limitPerSweep: { flag: null, text: 'Maximum removals per sweep without approval.' },
+  limitPerSweep: { flag: null, text: 'Maximum deletions per sweep without approval.' },
   limitSharePercent: {
     flag: null,
-    text: "Maximum percentage of an account's managed groups per sweep without approval. One removal is always allowed. Unless you set this, up to 10 orphans are exempt; prune is not.",
+    text: "Maximum percentage of an account's managed groups per sweep without approval. One deletion is always allowed. Unless you set this, up to 10 orphans are exempt; prune is not.",
   },
-  limitPerDay: { flag: null, text: 'Maximum removals by sweeps per account in 24 hours without approval.' },
+  limitPerDay: { flag: null, text: 'Maximum deletions by sweeps per account in 24 hours without approval.' },
   maxLeasesPerProject: { flag: null, text: 'Maximum live leases per project.' },
   maxLeasesPerOwner: { flag: null, text: 'Maximum live leases per owner (token name) in a project.' },
   maxCreatesPerProject: { flag: null, text: 'Maximum concurrent creates per project.' },
@@ -80,7 +80,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   synchronousFailover: {
     flag: null,
-    text: 'PostgreSQL replicates synchronously: a failover that kept the last commit of a running coordinator does not stop removals.',
+    text: 'PostgreSQL replicates synchronously: a failover that kept the last commit of a running coordinator does not stop deletions.',
   },
   fourEyes: { flag: null, text: 'Forbid approving your own plan.' },
   project: { flag: '--project', text: "The project for new leases. Default: the token's project, else `default`." },
