@@ -2,28 +2,18 @@
  * `npm run demo` shows Leasehold in under a minute, with real commands on this machine. It uses its own coordinator in a temporary folder,
  * and leaves nothing behind, even after Ctrl-C. Every outcome that it reports is looked up, not scripted.
  */
-import { setTimeout as pause } from 'node:timers/promises'
 import type { EventView, ExplanationView, FindingView, InstanceView, LeaseView, SweepView } from '../src/model/wire/index.ts'
+import { dropReleases } from './demo/application.ts'
 import { addForgotten, dashboardSettings, populate, prepare } from './demo/dashboard.ts'
 import { command, gap, good, heading, mute, output, say, typed } from './demo/screen.ts'
 import { DemoError, makeStage, type Ran, type Stage } from './demo/stage.ts'
+import { until } from './demo/until.ts'
 
 const graceSeconds = 5
 const settings = {
   LEASEHOLD_LOG_LEVEL: 'warn',
   LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: String(graceSeconds),
   LEASEHOLD_SIMULATED_ORPHAN_SWEEP_DELETE: 'on',
-}
-
-/** Polls until there is a result, and prints what it is waiting for. @throws DemoError after `seconds` */
-const until = async (why: string, seconds: number, check: () => Promise<boolean>): Promise<void> => {
-  if (await check()) return
-  say(`(Waiting: ${why}.)`)
-  for (const end = performance.now() + seconds * 1000; ;) {
-    await pause(200)
-    if (await check()) return
-    if (performance.now() > end) throw new DemoError(`timed out after ${seconds} s: ${why}`)
-  }
 }
 
 /** The value of a named field in a command's output. */
@@ -201,13 +191,15 @@ const play = async (stage: Stage): Promise<void> => {
 
 /** Runs until a signal ends it. */
 const showDashboard = async (stage: Stage): Promise<void> => {
-  say('Starting a coordinator with a simulated cloud, a day of history and two leaked machines. This takes about 20 s.')
+  say('Starting a coordinator with a simulated cloud, a day of history, two leaked machines and a fake Swarm. This takes about 20 s.')
   await prepare(stage)
   await stage.serve()
   await addForgotten(stage)
   await populate(stage)
+  await dropReleases(stage)
   await stage.run('dashboard')
   gap()
+  say('To see the two releases pruned, open Applications, approve their plan, and return to that page.')
   say(`For a new link, run: LEASEHOLD_DATA=${stage.settings['LEASEHOLD_DATA']} bin/leasehold dashboard`)
   say('Ctrl-C stops the coordinator and deletes its data.')
   await new Promise(() => {})

@@ -1,5 +1,6 @@
 /** The dashboard in Chromium, on the real coordinator that `npm run demo -- --dashboard` fills. The tests build on each other. */
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { dropReleases } from '../../scripts/demo/application.ts'
 import { addForgotten, dashboardSettings, populate, prepare } from '../../scripts/demo/dashboard.ts'
 import { mute } from '../../scripts/demo/screen.ts'
 import { makeStage } from '../../scripts/demo/stage.ts'
@@ -274,6 +275,15 @@ browserSuite('the dashboard', () => {
       [],
       'a known copy',
     ])
+  })
+
+  it('shows the releases that git no longer declares, and offers the plan that prunes them', async () => {
+    await dropReleases(stage)
+    const { page } = await signIn()
+    await go(page, 'applications')
+    await page.getByRole('row', { name: /blog of shop.*service blog_app/ }).waitFor()
+    await page.getByRole('link', { name: 'Open the plan' }).click()
+    await page.getByRole('button', { name: /^Approve, delete 2/ }).waitFor()
   })
 
   it('shows new events without a reload, and a banner while the connection is lost', async () => {
