@@ -14,10 +14,8 @@ import { tier } from '../support/tiers.ts'
 import { patience, until } from '../support/until.ts'
 
 const root = join(import.meta.dirname, '../..')
-/** The blocks, and each mention of `npm start`. */
-const steps = [...readFileSync(join(root, 'README.md'), 'utf8').matchAll(/^```\w+\n(.*?)^```$|`npm start`/gms)].map(
-  ([all, text]) => text ?? all,
-)
+const readme = readFileSync(join(root, 'README.md'), 'utf8')
+const steps = [...readme.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, text]) => text)
 const { folder, remove } = scratchFolder()
 const PATH = process.env.PATH.split(delimiter)
   .filter((one) => !one.includes('node_modules'))
@@ -64,8 +62,9 @@ it.runIf(tier === 'release')('the first block installs what it needs in a fresh 
 })
 
 withOwnDocker('the opening', () =>
-  it.runIf(tier !== 'release')('works in its order, and again after the coordinator has stopped', slow, async () => {
-    const [local, docker, start, tour] = steps
+  it.runIf(tier !== 'release')('works in its order, and no block changes what an earlier one does', slow, async () => {
+    const [local, docker, start, trial, quoted, ...untested] = steps
+    expect(untested).toEqual([])
     const [{ host }, port] = [await dockerEngine(), await freePort()]
     await makeApp(join(folder, 'my-app'), host)
     const env = environment({
@@ -75,27 +74,30 @@ withOwnDocker('the opening', () =>
       npm_config_update_notifier: 'false',
     })
     const type = openShell(env)
-    expect(await type(local + docker)).toMatch(/^Linux .*^PONG$/ms)
+    const runFirstBlocks = async () => {
+      expect(await type(local + docker)).toMatch(/^Linux .*^PONG$/ms)
+      // init never overwrites a file.
+      await type('rm ~/my-app/.leasehold.yml')
+    }
+    await runFirstBlocks()
 
-    expect(start).toBe('`npm start`')
-    const server = spawn('npm', ['start'], { cwd: root, env, stdio: 'pipe', detached: true })
+    const server = spawn('sh', ['-c', start], { cwd: root, env, stdio: 'pipe', detached: true })
     for (const output of [server.stdout, server.stderr]) output.resume()
     try {
       await until(async () => (await fetch(`http://127.0.0.1:${port}/v1/ready`).catch(() => null))?.ok, 'the coordinator is ready')
-      const lines = tour.trim().split('\n')
-      const commands = lines.filter((line) => line.startsWith('$ ')).map((line) => line.slice(2))
-      const output = (await type(commands.join('\n'))).replaceAll(/ +/g, ' ')
-      for (const line of lines.filter((one) => !one.startsWith('$ ')))
-        expect(output).toContain(line.replace(/ at \d{4}.*/, '').replaceAll(/ +/g, ' '))
+      const output = (await type(trial)).replaceAll(/ +/g, ' ')
+      for (const line of quoted.trim().split('\n')) expect(output).toContain(line.replace(/ at \d{4}.*/, '').replaceAll(/ +/g, ' '))
+      await runFirstBlocks()
     } finally {
       process.kill(-Number(server.pid))
       await once(server, 'close')
     }
+    expect(await type(local)).toMatch(/^Linux /m)
 
-    const [, wayBack] = /"(export [^"]+)".*status 125/s.exec(await type('leasehold run -- true || echo status $?'))
-    // init never overwrites a file.
-    await type('rm ~/my-app/.leasehold.yml')
-    expect(await type(`${wayBack}\n${local}${docker}`)).toMatch(/^Linux .*^PONG$/ms)
+    // In the coordinator's data folder, the same command fails until its advice is followed.
+    const inTrial = 'LEASEHOLD_DATA=~/leasehold-trial leasehold run -- true'
+    const [, wayBack] = /"(export [^"]+)".*status 125/s.exec(await type(`${inTrial} || echo status $?`))
+    await type(`${wayBack}\n${inTrial}`)
     await type('leasehold stop --mine --yes --reclaim')
   }),
 )
