@@ -6,9 +6,9 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join, relative } from 'node:path'
 import { build, type ChunkingContext, type CodeSplittingOptions, type Plugin } from 'rolldown'
-import { Visitor } from 'rolldown/utils'
 import manifest from '../package.json' with { type: 'json' }
 import { providerNames } from '../src/providers/registry.ts'
+import { chunkFormat, forChunkLoader, lazyBuiltIns } from './chunk-format.ts'
 
 const root = join(import.meta.dirname, '..')
 const [dist, dir] = [join(root, 'dist'), join(root, 'dist/bundle')]
@@ -35,12 +35,7 @@ const splitInto = (chunks: Record<string, string[]>): CodeSplittingOptions => {
 }
 
 const plugins: Plugin[] = [
-  {
-    name: 'lazy-built-ins',
-    // An import of a built-in module evaluates all of its lazy exports, such as web streams and Web Crypto.
-    resolveId: (id) => (isBuiltin(id) ? { id: `\0node:${id.replace('node:', '')}.cjs`, moduleSideEffects: false } : null),
-    load: (id) => (id.startsWith('\0node:') ? `module.exports = process.getBuiltinModule('${id.slice(1, -'.cjs'.length)}')` : null),
-  },
+  lazyBuiltIns,
   {
     name: 'unbundled-locations',
     // Modules find files relative to their unbundled location. A user's CommonJS bundle has no `import.meta.url`.
@@ -70,17 +65,6 @@ const plugins: Plugin[] = [
   },
 ]
 
-/** Cached code cannot use `import()`, so bin/chunks.cjs passes in `__import`. A `#!` line cannot be inside a function. */
-const forChunkLoader: Plugin = {
-  name: 'chunk-loader',
-  renderChunk(code) {
-    const starts: number[] = []
-    new Visitor({ ImportExpression: ({ start }) => void starts.push(start) }).visit(this.parse(code))
-    const parts = [0, ...starts].map((start, at) => code.slice(start, starts[at]))
-    return parts.join('__').replace(/^#!.*/, '')
-  },
-}
-
 const external = (id: string): boolean => !/^[./]/.test(id) && !isBuiltin(id) && !inlined.includes(id.split('/')[0] ?? '')
 
 // In each of these two bundles, a provider package shares its classes and its registry with the program.
@@ -95,7 +79,6 @@ await build({
   output: { dir, comments: false, codeSplitting: splitInto({ client: ['library/index.js'], transports, engine }) },
 })
 
-// CommonJS, because V8 can save the code of a script after it has run, but not that of an ES module. bin/chunks.cjs loads it.
 const command = await build({
   input: { main: join(dist, 'main.js'), provider },
   platform: 'node',
@@ -103,14 +86,8 @@ const command = await build({
   plugins: [...plugins, forChunkLoader],
   preserveEntrySignatures: 'allow-extension',
   output: {
+    ...chunkFormat,
     dir: join(dist, 'command'),
-    format: 'cjs',
-    strict: true,
-    postBanner: '(function (module, exports, require, __import, __filename) {',
-    postFooter: '})',
-    comments: false,
-    entryFileNames: '[name].cjs',
-    chunkFileNames: '[name]-[hash].cjs',
     codeSplitting: splitInto({
       start: ['cli/main.js'],
       client: ['cli/list.js', 'leasing/session.js'],
