@@ -28,10 +28,11 @@ beforeAll(async () => {
   for (let n = 0; n < 1100; n++) writeFileSync(join(folder, `many/${n}`), 'old')
   sh(
     folder,
-    `for file in one/a two/a linked/a assumed skipped sparse dirty; do echo $file > $file; done
+    `for file in one/a two/a linked/a assumed skipped sparse dirty many/outside; do echo $file > $file; done
     touch -d 2020-01-01 many/* */a assumed skipped; git init -q; git add .
     git config core.trustctime false; git config core.checkStat minimal; git config core.fileMode false
-    git update-index --assume-unchanged assumed; git update-index --skip-worktree skipped sparse; rm sparse; echo edited > dirty`,
+    git update-index --assume-unchanged assumed; git update-index --skip-worktree skipped sparse many/outside; rm sparse; echo edited > dirty
+    git config core.sparseCheckout true; echo '/*' > .git/info/sparse-checkout`,
   )
   await until(() => Date.now() - statSync(join(folder, 'dirty')).ctimeMs > 2000, 'the files are old enough to be kept')
   await read(cacheFile)
@@ -58,6 +59,7 @@ it.each([
   ['two folders that swapped names', 'mv one three; mv two one; mv three two'],
   ['a folder that became a link', 'mv linked ../linked; ln -s ../linked linked'],
   ['edits that git is told to ignore', 'echo more >> assumed; echo more >> skipped; echo present > sparse'],
+  ['a deletion that git is told to ignore', 'rm many/outside'],
   ['an edit that was staged', 'echo staged > many/9; git add many/9'],
   ['a file that left the index', 'git rm -q --cached many/10; echo 10 > .gitignore'],
   ['a lost copy of the index', 'rm ../cache.json.index; echo longer > many/13'],

@@ -78,7 +78,9 @@ const listFiles = async (tree: WorkTree, below: string, env: Environment, { only
     return known
   }
   const [nested, notFiles, nowMs] = [new Set<string>(), new Set<string>(), Date.now()]
-  const list = async (...which: string[]): Promise<string[]> => (await git(['ls-files', '-z', '-v', ...which])).split('\0').slice(0, -1)
+  // Without the setting, a sparse checkout hides the skip-worktree flag of a file for as long as the file exists.
+  const lsFiles = ['-c', 'sparse.expectFilesOutsideOfPatterns=true', 'ls-files', '-z', '-v']
+  const list = async (...which: string[]): Promise<string[]> => (await git([...lsFiles, ...which])).split('\0').slice(0, -1)
   const read = async (lines: readonly string[]): Promise<void> => {
     for (let at = 0, parent = ''; at < lines.length; at += 1) {
       // The box is listed meanwhile, and its streams need the event loop.
