@@ -64,6 +64,23 @@ describe('earlier edits', () => {
     await run(':')
     expect([(await fetch()).said, status()]).toEqual([expect.stringContaining('exist only in the box: made.'), ''])
   })
+
+  it("are a conflict on any branch while another branch's command may have made them", async () => {
+    const syncOther = async () => {
+      home('git checkout -q other')
+      await run(':')
+      inBox('echo late > a; touch made')
+    }
+    await run(':', { during: syncOther })
+    const fetched = await fetch()
+    expect([fetched.said, filesIn(/a week in (\S+),/.exec(fetched.said)[1]), status()]).toEqual([
+      expect.stringContaining('a command from main was still running'),
+      { a: 'late\n', made: '' },
+      '',
+    ])
+    await run('echo own > b')
+    expect([(await fetch()).state, status()]).toEqual(['saved', ' M b\n'])
+  })
 })
 
 describe("the library's return", () => {

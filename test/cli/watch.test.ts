@@ -118,6 +118,21 @@ describe('a switch of branch', () => {
     const ran = await watch(() => Promise.resolve(home('git checkout -q other')).then(() => has('a', 'other')))
     expect([ran.status, ran.said]).toEqual([0, expect.stringContaining('last served the branch main')])
   })
+
+  it("leaves an unfinished --sync-back's edits with their branch, in a box that all branches share", async () => {
+    lease.reuse = forAllBranches(branchName)
+    const runner = runnerAt(folder, lease, box)
+    await watch(async () => {
+      await runner.back('echo edited > src/b; echo new > made', { during: () => interrupted })
+      home('git checkout -q other')
+      await has('a', 'other')
+      expect((await runner.fetch()).said).toContain('made, src/b were made on main')
+      home('git checkout -q main')
+      await has('a', 'a')
+      await runner.fetch()
+    })
+    expect(home('cat src/b made')).toBe('edited\nnew\n')
+  })
 })
 
 it('pauses during a rebase, and says so', async () => {
@@ -148,10 +163,13 @@ it('waits for a --sync-back, and leaves an unfinished one to the next whole sync
 })
 
 it.each([
-  ['No space left', () => fs.writeFileSync(join(root, 'tar'), '#!/bin/sh\necho No space left >&2; exit 2', { mode: 0o755 }), 'echo 2 > a'],
+  ['No space left', () => fs.writeFileSync(join(root, 'full'), ''), 'echo 2 > a'],
   ["another checkout's sync", () => runnerAt(join(root, 'clone'), lease, box).run(':', { origin: 'attached' }), ':'],
 ])('ends the run with 125 after: %s', async (why, cause, edit) => {
   sh(root, 'git clone -qb other home clone')
+  // A waiting session has looked up its programs already, so this one must be there from the start.
+  const tar = `#!/bin/sh\n[ -e ${root}/full ] || exec /bin/tar "$@"\necho No space left >&2; exit 2`
+  fs.writeFileSync(join(root, 'tar'), tar, { mode: 0o755 })
   const fail = async () => {
     await Promise.resolve(cause())
     home(edit)

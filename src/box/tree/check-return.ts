@@ -48,6 +48,13 @@ export const checkReturn = async (facts: ReturnFacts, edited: string[]): Promise
       advice: 'Merge them by hand, or sync and repeat the command',
       archives: [...new Set(replacements.flatMap(({ archive }) => archive ?? []))],
     }
+  const { mixedWith } = facts.synced
+  if (mixedWith !== undefined && facts.edits === 'earlier')
+    return {
+      paths,
+      why: `a conflict: a command from ${mixedWith} was still running when another branch was synced, and may have made the edits to ${someOf(paths)}`,
+      advice: 'Merge them by hand',
+    }
   const branch = await findLeftBranch(facts)
   if (branch === undefined) return null
   return {

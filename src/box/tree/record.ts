@@ -18,8 +18,10 @@ export interface SyncRecord {
   checkout: string
   /** The box's history after the last sync. Empty before the first one. */
   history: SyncEvent[]
-  /** Of the checkout at the last sync. Versions up to 0.5 did not record it. */
+  /** The branch that the box's edits belong to. Versions up to 0.5 did not record it. */
   head?: Head
+  /** The branch before a switch, if one of its commands was still running. Only a run can then tell its own edits apart. */
+  mixedWith?: string | undefined
   sent: Map<string, Sent>
   /** The box's edits that the latest syncs replaced. */
   replacements: Replacement[]

@@ -5,8 +5,8 @@ import { counted } from '../../lib/counted.ts'
 import { hex } from '../../lib/ids.ts'
 import { type Head, withReplacement } from '../../model/repo/return-check.ts'
 import type { Baseline } from '../../model/repo/returning.ts'
-import { othersSince, runToWaitFor, type TreeUser } from '../../model/repo/sharing.ts'
-import { changesInstallFile, foldersOf, type Signature, type SyncSteps } from '../../model/repo/sync.ts'
+import { runToWaitFor, type TreeUser } from '../../model/repo/sharing.ts'
+import { changesInstallFile, foldersOf, type SyncSteps } from '../../model/repo/sync.ts'
 import type { Shell } from '../script.ts'
 import { fileEntry, folderEntry } from '../transfer/archive.ts'
 import { staged } from '../transfer/merge.ts'
@@ -16,15 +16,15 @@ import { checkAbandoned } from './abandoned.ts'
 import { readBaseline } from './baseline.ts'
 import { type BoxEdits, findBoxEdits, planArchive } from './box-edits.ts'
 import { gitOperationNotes } from './git-operation.ts'
-import { readHead, relationTo } from './head.ts'
+import { readHead } from './head.ts'
 import { imageCopyWarning } from './image-copy.ts'
 import { type BoxSurvey, plan, type Steps, surveyBox } from './plan.ts'
-import { listTree } from './read-box.ts'
 import { readRecord, type SyncRecord, writeRecord } from './record.ts'
 import { isReturning, lockReturn, waitForReturn } from './return-lock.ts'
 import type { Run, SyncSession } from './session.ts'
 import { settleUnfinished } from './settle.ts'
 import { incompleteWarning } from './survey.ts'
+import { reportBranchSwitch, takeOver } from './take-over.ts'
 import { inTurn, type Pairing, type Turn } from './turn.ts'
 import { isCurrent, type Update, updateBox } from './update.ts'
 
@@ -36,26 +36,6 @@ export interface Synced extends Transferred {
   session: SyncSession
   /** Set for a run with `--sync-back`. */
   returning: { baseline: Baseline; unlock: () => void } | undefined
-}
-
-/**
- * When a checkout or an unrelated branch takes the box over, this notes the files that are there, so that `--sync-back` leaves them.
- * @returns why another checkout's files could not be listed; `--sync-back` is then refused until a later sync lists them
- */
-const noteForeignFiles = async ({ session, record, pairing }: Turn, tree: WorkTree, head: Head): Promise<string | null> => {
-  const { history, others } = await session.facts
-  const listUnsent = async (): Promise<{ unsent: [string, Signature][]; problem: string | null }> => {
-    const { files, problem } = await listTree(session, tree, record.sent, 'skip')
-    return { unsent: [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path)), problem }
-  }
-  if (others.length > 0) record.foreign = null
-  else if (pairing.isUnused && history.length === 0) record.foreign = []
-  else if (record.foreign === null || othersSince(record, history) !== 'nothing') {
-    const { unsent, problem } = await listUnsent()
-    record.foreign = problem === null ? unsent : null
-    return problem
-  } else if (record.head && (await relationTo(tree, record.head, head)) === 'other') record.foreign = (await listUnsent()).unsent
-  return null
 }
 
 /** Also brings the rows of `sent` up to date, with the hash of exactly what is sent. */
@@ -142,13 +122,12 @@ const applySteps = async (
   archive: Pick<Update, 'save' | 'discard'>,
 ): Promise<string[] | null> => {
   const { session, record, pairing, run } = turn
-  const settingsOf = (one: SyncRecord): string => JSON.stringify([one.head, one.foreign, one.excludes])
+  const settingsOf = (one: SyncRecord): string => JSON.stringify([one.head, one.mixedWith, one.foreign, one.excludes])
   const before = settingsOf(record)
-  const problem = await noteForeignFiles(turn, tree, head)
+  const problem = await takeOver(turn, tree, head)
   if (problem !== null && run?.kind === 'returning')
     throw new Error(`cannot list all files in the box, which --sync-back needs: ${problem}`)
   record.excludes = tree.excludes
-  record.head = head
   const needsPrefix = tree.prefix !== '' && !foldersOf(tree.files.keys()).has(tree.prefix)
   const folders = [...(needsPrefix ? [tree.prefix] : []), ...tree.absent.submodules]
   const rows = [...new Set([...steps.send, ...steps.touch, ...steps.left, ...steps.verified])]
@@ -199,8 +178,7 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
     return 'outdated'
   }
   pairing.partial?.keepRecord(record)
-  if (pairing.isSharedByBranches && lastBranch !== head.branch)
-    pairing.info(`this box last served the branch ${lastBranch}, whose data, processes and ignored files are still there`)
+  if (!pairing.partial) reportBranchSwitch(pairing, lastBranch, head)
   if (pairing.earlierRecord !== undefined) rmSync(pairing.earlierRecord, { force: true })
   for (const note of [...archive.notes, ...gitOperationNotes(steps)]) pairing.info(note)
   if (steps.remove.includes('.git/HEAD')) pairing.info("deleted the box's git repository, which only --sync-git sends")

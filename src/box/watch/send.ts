@@ -16,6 +16,7 @@ import { readRecord, recordVersion, type SyncRecord } from '../tree/record.ts'
 import { startSession, type SyncSession } from '../tree/session.ts'
 import { changedAtHome } from '../tree/survey.ts'
 import { syncTree } from '../tree/sync.ts'
+import { reportBranchSwitch } from '../tree/take-over.ts'
 import type { PartialSync } from '../tree/turn.ts'
 import type { FolderWatch } from './folders.ts'
 import { readPause } from './git-state.ts'
@@ -90,6 +91,7 @@ export const openSender = (context: BoxContext, connection: Connection, options:
   const records = cacheRecord(pairing.record)
   const named = new Set<string>()
   let unsteadyTries = 0
+  let lastBranch = options.record.head?.branch
   // A session takes no turn until it is introduced, so the next one can wait ready.
   let spare: SyncSession | undefined = startSession(connection.shell(signal))
 
@@ -101,6 +103,8 @@ export const openSender = (context: BoxContext, connection: Connection, options:
     const latest = readPause(first.root, gitFolder, paths)
     if (latest !== null) throw new Cancelled({ kind: 'paused', why: latest })
     if (needsOtherBox(connection.lease.reuse, options.record.head ?? head, head)) throw new Cancelled({ kind: 'other-branch', head })
+    reportBranchSwitch(pairing, lastBranch ?? head.branch, head)
+    lastBranch = head.branch
   }
   const skipLargeFiles = (tree: WorkTree, changed: string[]): string[] => {
     const sizes = changed.map((path): [string, number] => [path, tree.files.get(path)?.size ?? 0])

@@ -27,6 +27,31 @@ export const compareBranches = (synced: Head, current: Head, reflog: readonly st
   return wasRenamed || reflog.at(-1) === synced.commit ? 'continued' : 'other'
 }
 
+export interface TakeOverFacts {
+  /** `partial`: one step of a watch, which leaves the box's other edits in place. */
+  scope: 'whole' | 'partial'
+  relation: BranchRelation
+  /** How many commands from before the sync may still write. */
+  runningCommands: number
+}
+
+export interface TakeOver {
+  /** `stays`: the edits remain those of the synced branch. `changes`: the files that are there do not belong to the current one. */
+  branch: 'stays' | 'continues' | 'changes'
+  mixedWith: string | undefined
+}
+
+/** Which branch the box's edits belong to after a sync. They are mixed until a sync finds that no earlier command is left. */
+export const decideTakeOver = (
+  { head, mixedWith }: { head?: Head; mixedWith?: string | undefined },
+  { scope, relation, runningCommands }: TakeOverFacts,
+): TakeOver => {
+  if (scope === 'partial') return { branch: relation === 'other' ? 'stays' : 'continues', mixedWith }
+  if (relation === 'other') return { branch: 'changes', mixedWith: runningCommands > 0 ? head?.branch : undefined }
+  if (mixedWith !== undefined && runningCommands === 0) return { branch: 'changes', mixedWith: undefined }
+  return { branch: 'continues', mixedWith }
+}
+
 /** Edits in the box that one sync replaced. */
 export interface Replacement {
   id: string
