@@ -23,7 +23,7 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--adopt-expired', 'also adopt and delete expired boxes that other machines created; on a fresh machine, add --provider')
     .option('--forget-reset', 'forget the boxes of a Docker Engine that was reset or replaced, without verifying their deletion')
     .addOption(new Option('--due <ids>', 'the background process of automatic cleanup').conflicts('dryRun').hideHelp())
-    .option('-y, --yes', 'also delete the boxes that still wait after their expiry, without asking')
+    .option('-y, --yes', 'do not ask before deleting boxes that still wait; without a terminal it never asks')
     .option('--dry-run', 'print the decisions without changing anything')
     .option(
       '--wait-timeout <duration>',
