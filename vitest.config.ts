@@ -13,7 +13,9 @@ const projectOf = ([worker, include]: [Worker, string[]]): TestProjectInlineConf
   test: {
     name: worker,
     include,
-    setupFiles: ['intervals', 'package-alias', 'bundled-cleanup', ...(lag ? ['lag'] : [])].map((name) => `test/support/${name}.ts`),
+    setupFiles: ['intervals', 'package-alias', 'bundled-cleanup', 'compile-cache', ...(lag ? ['lag'] : [])].map(
+      (name) => `test/support/${name}.ts`,
+    ),
     pool: 'forks',
     // A shared worker loads each module once for all its files. The lag setup mocks modules, which needs isolation.
     isolate: lag || worker !== 'shared',

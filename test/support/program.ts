@@ -59,7 +59,9 @@ const bundle = async (folder: string): Promise<void> => {
 
 export default async function setup(): Promise<void> {
   const hash = createHash('sha256').update(root)
-  for (const file of globSync(['src/**/*.ts', 'bin/*', 'package-lock.json', 'scripts/chunk-format.ts', 'test/support/program.ts'], { cwd: root }).toSorted())
+  for (const file of globSync(['src/**/*.ts', 'bin/*', 'package-lock.json', 'scripts/chunk-format.ts', 'test/support/program.ts'], {
+    cwd: root,
+  }).toSorted())
     hash.update(file).update(readFileSync(join(root, file)))
   const folder = join(programs, hash.digest('hex').slice(0, 12))
   if (!existsSync(folder)) {
