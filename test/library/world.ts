@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { boxAt } from '../cli/boxes/box.ts'
 import { startSshBox } from '../cli/boxes/sshd.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
+import { seedData } from '../support/databases.ts'
 import { cleaningEnds } from '../support/leftovers.ts'
 import { makeSshKey } from '../support/services/sshd.ts'
 
@@ -16,6 +17,7 @@ export const openWorld = async (mode, prepare) => {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-library-')))
   const { provider, settings = {}, env = {}, close, ...faults } = await prepare(root)
   const environment = { PATH: process.env.PATH, HOME: root, XDG_STATE_HOME: root, LEASEHOLD_DATA: root, ...env }
+  seedData(root, mode)
   const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort(), env })
   const user = boxAt(root, '', environment)
   const json = async (...words) => {

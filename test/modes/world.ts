@@ -12,8 +12,9 @@ import { currentLabels } from '../../src/model/direct/guard-files.ts'
 import { decideDirect } from '../../src/model/direct/table.ts'
 import { openClaims } from '../../src/store/claims.ts'
 import { executable, freePort, startCoordinator } from '../support/coordinator.ts'
+import { seedData } from '../support/databases.ts'
 import { cleaningEnds } from '../support/leftovers.ts'
-import { dockerAt, untilStopped } from '../support/services/docker-command.ts'
+import { dockerAt, readEngine, untilStopped } from '../support/services/docker-command.ts'
 import { isSharedEngine } from '../support/services/docker-suite.ts'
 import { patience, until } from '../support/until.ts'
 import { killProcessBoxes, skipProcessTime } from './process-boxes.ts'
@@ -30,6 +31,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-modes-')))
   for (const name of ['a', 'b']) mkdirSync(join(root, name, '.git'), { recursive: true })
   const environment = { PATH: process.env.PATH, HOME: root, LEASEHOLD_DATA: root }
+  seedData(root, mode)
   const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort(), env })
   const docker = dockerAt(host)
   const sql = (text) => {
@@ -66,15 +68,21 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
   const json = async (line, ...more) => JSON.parse((await ok(`${line} --json`, ...more)).out)
   const settings = host ? ` --host ${host} --image ${image} --set pull=never --set graceSeconds=0` : ''
   await json(`backend add boxes --provider ${provider} --default${settings}`)
-  const own = ['--filter', `label=leasehold.installation=${String(sql('select installation_id from installation')[0].installation_id)}`]
-  const listed = async (format, ...words) => (host ? await docker(...words, ...own, '--format', format) : '').split('\n').filter(Boolean)
-  const running = () => listed('{{.ID}}', 'ps')
+  const label = [`leasehold.installation=${String(sql('select installation_id from installation')[0].installation_id)}`]
+  const listed = async (path, all = 'false') => (host ? readEngine(host, path, { all, filters: JSON.stringify({ label }) }) : [])
+  const running = () => listed('/containers/json')
+  const containers = () => listed('/containers/json', 'true')
+  const networks = () => listed('/networks')
+  const volumes = async () => (await listed('/volumes')).Volumes ?? []
   const processBoxes = () =>
     (provider === 'process' ? sql("select facts from attempts where outcome = 'bound'") : []).map(({ facts }) => JSON.parse(facts))
   const wipe = async () => {
     await killProcessBoxes(processBoxes())
-    for (const id of await listed('{{.ID}}', 'ps', '--all')) await docker('rm', '--force', id)
-    for (const kind of ['network', 'volume']) for (const name of await listed('{{.Name}}', kind, 'ls')) await docker(kind, 'rm', name)
+    for (const { Id } of await containers()) await docker('rm', '--force', Id)
+    for (const [kind, list] of Object.entries({ network: networks, volume: volumes })) {
+      const names = (await list()).map(({ Name }) => Name)
+      if (names.length > 0) await docker(kind, 'rm', ...names)
+    }
   }
   onTestFinished(async () => {
     await (coordinator ? coordinator.stop() : cleaningEnds(root))
@@ -85,8 +93,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
   const passDirectly = async (ms) => {
     const [{ offset_ms: offset }] = sql(`update clock set offset_ms = offset_ms + ${ms} returning offset_ms`)
     await skipProcessTime(processBoxes(), ms, Date.now() + offset)
-    const services = await listed('{{.ID}}', 'ps', '--filter', 'label=leasehold.service')
-    for (const id of (await running()).filter((one) => !services.includes(one))) {
+    for (const { Id: id } of (await running()).filter(({ Labels }) => !('leasehold.service' in Labels))) {
       const labels = currentLabels({}, `${await docker('exec', id, 'sh', '-c', skipTime, 'sh', String(ms / 1000))}\n`)
       if (decideDirect(labels, Date.now() + offset).action === 'skip') continue
       // The guard may have woken by itself.
@@ -122,8 +129,8 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
     /** By slug: `running`, `stopped`, or `remains` without a container. */
     boxes: async () => {
       await settle()
-      const slugs = (...words) => listed('{{.Label "slug"}}', ...words)
-      const found = await Promise.all([slugs('volume', 'ls'), slugs('network', 'ls'), slugs('ps', '--all'), slugs('ps')])
+      const slugs = async (list) => (await list()).flatMap(({ Labels }) => Labels.slug ?? [])
+      const found = await Promise.all([volumes, networks, containers, running].map(slugs))
       return Object.fromEntries(['remains', 'remains', 'stopped', 'running'].flatMap((state, at) => found[at].map((slug) => [slug, state])))
     },
     pass: async (minutes) => {
@@ -133,7 +140,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
     },
     /** Stops this computer's containers as a reboot would, and leaves the others of a shared Engine. */
     reboot: async () => {
-      for (const id of await running()) await docker('kill', id)
+      for (const { Id } of await running()) await docker('kill', Id)
     },
     /** Starts a `run` in a process of its own. Its command waits until `end`. */
     begin: async (flags, from = 'a') => {

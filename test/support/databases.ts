@@ -1,6 +1,6 @@
 /** Fresh databases of both kinds, for suites and benchmarks. */
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
@@ -37,6 +37,13 @@ export const sqliteDatabase = (): TestDatabase => {
   const database = emptySqliteDatabase()
   writeFileSync(database.target, migrated, { mode: 0o600 })
   return database
+}
+
+/** Gives a new data folder its database in the same way. @param mode `direct`, or any other for a coordinator's */
+export const seedData = (data: string, mode: string): void => {
+  const folder = join(data, mode === 'direct' ? 'direct' : '')
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  writeFileSync(join(folder, 'leasehold.db'), migrated, { mode: 0o600 })
 }
 
 const asAdmin = async (url: string, statement: string): Promise<void> => {

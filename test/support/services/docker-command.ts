@@ -1,14 +1,26 @@
 /** The `docker` command on a test's Engine. An Engine can answer a stop or kill before its list shows that, so those wait for the list. */
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { get } from 'node:http'
+import { json } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { until } from '../until.ts'
 
 const run = async (host, words) => (await promisify(execFile)('docker', ['--host', host, ...words])).stdout.trim()
 
+/** Reads from an Engine's socket, in a twentieth of the command's time. */
+export const readEngine = async (host, path, query = {}) => {
+  const request = get({ socketPath: host.replace('unix://', ''), path: `${path}?${new URLSearchParams(query).toString()}`, agent: false })
+  const [response] = await once(request, 'response')
+  const body = await json(response)
+  if (response.statusCode !== 200) throw new Error(`GET ${path}: ${JSON.stringify(body)}`)
+  return body
+}
+
 /** Also waits for the services of a box, which end with it. */
 export const untilStopped = async (host, container) => {
-  const id = await run(host, ['inspect', '--format', '{{.Id}}', container])
-  const running = () => run(host, ['ps', '--no-trunc', '--format', '{{.ID}} {{.Label "leasehold.box"}}'])
+  const { Id: id } = await readEngine(host, `/containers/${container}/json`)
+  const running = async () => (await readEngine(host, '/containers/json')).flatMap(({ Id, Labels }) => [Id, Labels?.['leasehold.box']])
   await until(async () => !(await running()).includes(id), `the Engine lists ${container} as stopped`)
 }
 
