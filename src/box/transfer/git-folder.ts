@@ -9,7 +9,8 @@ import type { Environment } from '../context.ts'
 import { historyFiles, readDefaultBranch, readLocalDefault } from './git-history.ts'
 import { fields, type GitFile, packFiles, packNewObjects, readIfExists } from './git-packs.ts'
 import { type Git, gitIn } from './git.ts'
-import { localFile, type WorkTree } from './work-tree.ts'
+import { localFile } from './local-file.ts'
+import type { WorkTree } from './work-tree.ts'
 
 /** Git must not write an index that depends on local settings or on other files. */
 const plainIndex = ['core.splitIndex', 'core.fsmonitor', 'core.untrackedCache', 'core.sparseCheckout', 'index.sparse', 'index.skipHash']

@@ -6,8 +6,17 @@
  * that git does not check, because of `assume-unchanged` or `skip-worktree`.
  */
 import { copyFileSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import type { Environment } from '../context.ts'
 import { gitIn } from './git.ts'
-import type { LocalFile, WorkTree } from './work-tree.ts'
+import type { LocalFile } from './local-file.ts'
+
+/** The work tree that is being read. */
+interface Tree {
+  root: string
+  environment: Environment
+  excludes: readonly string[]
+  files: Map<string, LocalFile>
+}
 
 export interface TreeCache {
   /** An absolute path. */
@@ -41,7 +50,7 @@ const checkedTag = 'H '
 const leastFiles = 1000
 
 /** Undefined if there is no index. */
-const keyOf = ({ index }: TreeCache, { excludes }: WorkTree): string | undefined => {
+const keyOf = ({ index }: TreeCache, { excludes }: Tree): string | undefined => {
   const stat = statSync(index, { bigint: true, throwIfNoEntry: false })
   return stat && [stat.ino, stat.size, stat.mtimeNs, stat.ctimeNs, JSON.stringify(excludes)].join(' ')
 }
@@ -49,7 +58,7 @@ const keyOf = ({ index }: TreeCache, { excludes }: WorkTree): string | undefined
 /** Git hashes and filters the files that are as new as its index, such as all of a new clone. So it gets a copy without a time. */
 const indexCopy = ({ file }: TreeCache): string => `${file}.index`
 
-const changedPaths = async (cache: TreeCache, { root, environment }: WorkTree): Promise<Set<string>> => {
+const changedPaths = async (cache: TreeCache, { root, environment }: Tree): Promise<Set<string>> => {
   // Git takes a missing index for an empty one.
   statSync(indexCopy(cache))
   const git = gitIn(root, { ...environment, GIT_INDEX_FILE: indexCopy(cache) })
@@ -59,7 +68,7 @@ const changedPaths = async (cache: TreeCache, { root, environment }: WorkTree): 
 }
 
 /** @returns null if the cache is outdated. @throws if it is missing or damaged, or git fails */
-const load = async (cache: TreeCache, tree: WorkTree, key: string): Promise<{ stored: Stored; changed: Set<string> } | null> => {
+const load = async (cache: TreeCache, tree: Tree, key: string): Promise<{ stored: Stored; changed: Set<string> } | null> => {
   const text = readFileSync(cache.file, 'utf8')
   if (!text.startsWith(`{"key":${JSON.stringify(key)},`)) return null
   const parse = async (): Promise<Stored> => JSON.parse(text) as Stored
@@ -68,7 +77,7 @@ const load = async (cache: TreeCache, tree: WorkTree, key: string): Promise<{ st
 }
 
 /** Puts the unchanged files into the tree. @returns the entries that remain to be read */
-const restore = ({ paths, sizes, times, versions, entries }: Stored, changed: ReadonlySet<string>, { files }: WorkTree): string[] => {
+const restore = ({ paths, sizes, times, versions, entries }: Stored, changed: ReadonlySet<string>, { files }: Tree): string[] => {
   paths.forEach((path, at) => {
     if (changed.has(path)) entries.push(checkedTag + path)
     // In the order of `localFile`, whose sizes are floats, V8 would convert all of these objects.
@@ -77,14 +86,14 @@ const restore = ({ paths, sizes, times, versions, entries }: Stored, changed: Re
   return entries
 }
 
-const fileToKeep = (entry: string, { files }: WorkTree, changed: ReadonlySet<string>): LocalFile | undefined => {
+const fileToKeep = (entry: string, { files }: Tree, changed: ReadonlySet<string>): LocalFile | undefined => {
   const path = entry.slice(checkedTag.length)
   const file = entry.startsWith(checkedTag) && !changed.has(path) ? files.get(path) : undefined
   return file?.version ? file : undefined
 }
 
 /** Git is asked after the files were read, so that one which changed meanwhile is not kept. */
-const save = async (cache: TreeCache, tree: WorkTree, key: string, entries: readonly string[]): Promise<void> => {
+const save = async (cache: TreeCache, tree: Tree, key: string, entries: readonly string[]): Promise<void> => {
   for (const file of [cache.file, indexCopy(cache)]) rmSync(file, { force: true })
   copyFileSync(cache.index, indexCopy(cache))
   utimesSync(indexCopy(cache), 0, 0)
@@ -106,7 +115,7 @@ const save = async (cache: TreeCache, tree: WorkTree, key: string, entries: read
 }
 
 /** Puts the outermost repository's tracked files into the tree. A cache that cannot be read or written only costs time. */
-export const readTracked = async (cache: TreeCache, tree: WorkTree, reader: TrackedReader): Promise<void> => {
+export const readTracked = async (cache: TreeCache, tree: Tree, reader: TrackedReader): Promise<void> => {
   const key = keyOf(cache, tree)
   if (key === undefined) return reader.read(await reader.list())
   const known = await load(cache, tree, key).catch(() => null)

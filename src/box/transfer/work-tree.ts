@@ -1,22 +1,13 @@
 /** Lists the tracked and unignored files of a git work tree, without following links. */
-import { constants, existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
+import { existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isChildOf, parentOf } from '../../model/repo/sync.ts'
 import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
 import { type Git, gitIn, withoutRepository } from './git.ts'
+import { type LocalFile, localFile } from './local-file.ts'
 import { readTracked, type TreeCache } from './tree-cache.ts'
-
-export interface LocalFile {
-  size: number
-  /** Null for a link. */
-  modifiedMs: number | null
-  /** Differs after any change to the content or the mode. Empty if the file is so new that a further change could keep its times. */
-  version: string
-  /** Where to read it, if that is not its path in the work tree. */
-  source?: string
-}
 
 export interface WorkTree {
   /** What its `.git` leaves out. */
@@ -33,19 +24,6 @@ export interface WorkTree {
 }
 
 export const sourceOf = ({ root, files }: WorkTree, path: string): string => files.get(path)?.source ?? `${root}/${path}`
-
-/** The coarsest timestamps of a file system. */
-const resolutionMs = 2000
-
-/** A small integer, which is much cheaper to format. It repeats after 12 days. */
-const millis = (ms: number): number => ms & 0x3fff_ffff
-
-export const localFile = ({ size, ino, mode, ctimeMs, mtimeMs }: Stats, nowMs: number): LocalFile => ({
-  size,
-  modifiedMs: (mode & constants.S_IFMT) === constants.S_IFLNK ? null : mtimeMs,
-  // A template would keep its seven parts in memory, for every file.
-  version: nowMs - ctimeMs < resolutionMs ? '' : [ino, size, millis(ctimeMs), millis(mtimeMs)].join(' '),
-})
 
 /** The patterns as a repository at `below` reads them. One with a slash before its end is relative to the outer root. */
 const excludeOptions = (patterns: readonly string[], below: string): string[] =>
