@@ -40,7 +40,7 @@ export interface RouteSchema {
   httpPart?: string | undefined
 }
 
-/** For Fastify. A schema is compiled at its first use, which saves a fifth of a coordinator's start. A missing body counts as empty. */
+/** For Fastify. A schema is compiled at its first use, which shortens every start. A missing body counts as empty. */
 export const validatorCompiler = ({ schema, httpPart }: RouteSchema) => {
   const shape = schema as Shape
   const part = parts[httpPart ?? 'body'] ?? 'body'

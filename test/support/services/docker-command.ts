@@ -8,7 +8,7 @@ import { until } from '../until.ts'
 
 const run = async (host, words) => (await promisify(execFile)('docker', ['--host', host, ...words])).stdout.trim()
 
-/** Reads from an Engine's socket, in a twentieth of the command's time. */
+/** Reads from an Engine's socket, which saves a start of the command. */
 export const readEngine = async (host, path, query = {}) => {
   const request = get({ socketPath: host.replace('unix://', ''), path: `${path}?${new URLSearchParams(query).toString()}`, agent: false })
   const [response] = await once(request, 'response')
