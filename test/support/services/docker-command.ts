@@ -1,19 +1,14 @@
 /** The `docker` command on a test's Engine. An Engine can answer a stop or kill before its list shows that, so those wait for the list. */
 import { execFile } from 'node:child_process'
-import { once } from 'node:events'
-import { get } from 'node:http'
-import { json } from 'node:stream/consumers'
 import { promisify } from 'node:util'
+import { socketEngine } from '../swarm-socket.ts'
 import { until } from '../until.ts'
 
 const run = async (host, words) => (await promisify(execFile)('docker', ['--host', host, ...words])).stdout.trim()
 
 /** Reads from an Engine's socket, which saves a start of the command. */
 export const readEngine = async (host, path, query = {}) => {
-  const request = get({ socketPath: host.replace('unix://', ''), path: `${path}?${new URLSearchParams(query).toString()}`, agent: false })
-  const [response] = await once(request, 'response')
-  const body = await json(response)
-  if (response.statusCode !== 200) throw new Error(`GET ${path}: ${JSON.stringify(body)}`)
+  const { body } = await socketEngine(host.replace('unix://', '')).call({ method: 'GET', path, query })
   return body
 }
 
