@@ -10,6 +10,9 @@ export const workspaceVariable = '_lh_workspace'
 
 export type Git = (words: string[], input?: string) => Promise<string>
 
+/** Which results count as a success: status 0, status 0 with nothing on stderr, or also status 1, for "no match". */
+export type GitSuccess = 'zero' | 'silent' | 'zero-or-one'
+
 /** Every version of git trusts a repository that is named explicitly. */
 const trusting = (folder: string, workspace: string | undefined): string[] => {
   for (let at = folder; workspace && `${at}/`.startsWith(`${workspace}/`); at = dirname(at))
@@ -37,17 +40,15 @@ export const withoutRepository = (environment: Environment): Environment => {
 
 /** The result throws BoxError invalid_input with git's own message. */
 export const gitIn =
-  (folder: string, environment: Environment): Git =>
+  (folder: string, environment: Environment, success: GitSuccess = 'zero'): Git =>
   (words, input) =>
     new Promise((resolve, reject) => {
       const options = { cwd: folder, env: { ...environment, LC_ALL: 'C' }, maxBuffer: Infinity }
       // An unpacked archive brings its own .git/config, in which this key names a program.
       const safely = ['-c', 'core.fsmonitor=false', ...trusting(folder, environment[workspaceVariable])]
       execFile('git', [...safely, ...words], options, (error, stdout, stderr) => {
-        // diff-files skips a file that it cannot check, and only says so.
-        if (words.includes('diff-files') && stderr !== '') reject(failure(folder, stderr))
-        // Status 1 of check-ignore means that no path matched.
-        else if (error === null || (error.code === 1 && words.includes('check-ignore'))) resolve(stdout)
+        if (success === 'silent' && stderr !== '') reject(failure(folder, stderr))
+        else if (error === null || (error.code === 1 && success === 'zero-or-one')) resolve(stdout)
         else reject(error.code === 'ENOENT' ? invalidSync('needs git, which was not found; install it') : failure(folder, stderr))
       })
         .stdin?.on('error', () => {})

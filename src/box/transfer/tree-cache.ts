@@ -61,7 +61,8 @@ const indexCopy = ({ file }: TreeCache): string => `${file}.index`
 const changedPaths = async (cache: TreeCache, { root, environment }: Tree): Promise<Set<string>> => {
   // Git takes a missing index for an empty one.
   statSync(indexCopy(cache))
-  const git = gitIn(root, { ...environment, GIT_INDEX_FILE: indexCopy(cache) })
+  // diff-files skips a file that it cannot check, and only prints a warning.
+  const git = gitIn(root, { ...environment, GIT_INDEX_FILE: indexCopy(cache) }, 'silent')
   const strictly = ['-c', 'core.trustctime=true', '-c', 'core.checkStat=default']
   const output = await git([...strictly, 'diff-files', '-z', '--name-only', '--ignore-submodules=dirty'])
   return new Set(output.split('\0'))

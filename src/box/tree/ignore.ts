@@ -4,10 +4,16 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { parentOf } from '../../model/repo/sync.ts'
 import type { Environment } from '../context.ts'
-import { type Git, gitIn, withoutRepository } from '../transfer/git.ts'
+import { gitIn, withoutRepository } from '../transfer/git.ts'
 
 /** With `./`, git does not take a leading colon for a pathspec's magic. */
-const checkIgnore = async (git: Git, paths: readonly string[], settings: string[] = []): Promise<string[]> => {
+const checkIgnore = async (
+  folder: string,
+  environment: Environment,
+  paths: readonly string[],
+  settings: string[] = [],
+): Promise<string[]> => {
+  const git = gitIn(folder, environment, 'zero-or-one')
   const output = await git([...settings, 'check-ignore', '--no-index', '-z', '--stdin'], paths.map((path) => `./${path}\0`).join(''))
   return output
     .split('\0')
@@ -36,9 +42,9 @@ export const ignoredIn = async (root: string, environment: Environment, paths: r
     .filter((path) => !isObstructed(root, path))
   const ignored: string[][] = []
   for (const [below, own] of Map.groupBy(askable, (path) => repositoryOf(root, path))) {
-    const git = gitIn(join(root, below), below === '' ? environment : withoutRepository(environment))
     const found = await checkIgnore(
-      git,
+      join(root, below),
+      below === '' ? environment : withoutRepository(environment),
       own.map((path) => path.slice(below.length)),
     )
     ignored.push(found.map((path) => below + path))
@@ -51,13 +57,12 @@ const ignoredBy = async (files: ReadonlyMap<string, string>, environment: Enviro
   if (files.size === 0 || paths.length === 0) return []
   const scratch = mkdtempSync(join(tmpdir(), 'leasehold-ignore-'))
   try {
-    const git = gitIn(scratch, withoutRepository(environment))
-    await git(['init', '-q', '--template='])
+    await gitIn(scratch, withoutRepository(environment))(['init', '-q', '--template='])
     for (const [path, content] of files) {
       mkdirSync(dirname(join(scratch, path)), { recursive: true })
       writeFileSync(join(scratch, path), content)
     }
-    return await checkIgnore(git, paths, ['-c', 'core.excludesFile=/dev/null'])
+    return await checkIgnore(scratch, withoutRepository(environment), paths, ['-c', 'core.excludesFile=/dev/null'])
   } finally {
     rmSync(scratch, { recursive: true, force: true })
   }
