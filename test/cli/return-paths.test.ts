@@ -74,10 +74,22 @@ describe('earlier edits', () => {
     await run(':', { during: syncOther })
     const fetched = await fetch()
     expect([fetched.said, filesIn(/a week in (\S+),/.exec(fetched.said)[1]), status()]).toEqual([
-      expect.stringContaining('a command from main was still running'),
+      expect.stringContaining('a, made may belong to main'),
       { a: 'late\n', made: '' },
       '',
     ])
+    await run('echo own > b')
+    expect([(await fetch()).state, status()]).toEqual(['saved', ' M b\n'])
+  })
+
+  it("are a conflict after a switch that could not list the earlier branch's files, until a sync can", async () => {
+    const find = `#!/bin/sh\n[ "$1" = ./data ] && [ -e ${root}/denied ] || exec /usr/bin/find "$@"\necho Permission denied >&2; exit 1`
+    writeFileSync(join(root, 'find'), find, { mode: 0o755 })
+    await run('mkdir data; touch data/made')
+    home('touch ../denied; git checkout -q other')
+    await run(':')
+    home('rm ../denied')
+    expect([(await fetch()).said, status()]).toEqual([expect.stringContaining('data/made may belong to main'), ''])
     await run('echo own > b')
     expect([(await fetch()).state, status()]).toEqual(['saved', ' M b\n'])
   })

@@ -113,10 +113,16 @@ describe('a switch of branch', () => {
     ])
   })
 
-  it('is followed in a box that all branches share', async () => {
+  it('is followed in a box that all branches share, whose edits then return to the new branch', async () => {
     lease.reuse = forAllBranches(branchName)
-    const ran = await watch(() => Promise.resolve(home('git checkout -q other')).then(() => has('a', 'other')))
-    expect([ran.status, ran.said]).toEqual([0, expect.stringContaining('last served the branch main')])
+    const runner = runnerAt(folder, lease, box)
+    const ran = await watch(async () => {
+      home('git checkout -q other')
+      await has('a', 'other')
+      await runner.run('echo edited > src/b')
+      await runner.fetch()
+    })
+    expect([ran.status, ran.said, home('cat src/b')]).toEqual([0, expect.stringContaining('last served the branch main'), 'edited\n'])
   })
 
   it("leaves an unfinished --sync-back's edits with their branch, in a box that all branches share", async () => {

@@ -52,7 +52,7 @@ export const checkReturn = async (facts: ReturnFacts, edited: string[]): Promise
   if (mixedWith !== undefined && facts.edits === 'earlier')
     return {
       paths,
-      why: `a conflict: a command from ${mixedWith} was still running when another branch was synced, and may have made the edits to ${someOf(paths)}`,
+      why: `a conflict: the edits to ${someOf(paths)} may belong to ${mixedWith}, which had a running command or an unreadable folder when another branch was synced`,
       advice: 'Merge them by hand',
     }
   const branch = await findLeftBranch(facts)

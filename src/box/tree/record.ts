@@ -20,7 +20,7 @@ export interface SyncRecord {
   history: SyncEvent[]
   /** The branch that the box's edits belong to. Versions up to 0.5 did not record it. */
   head?: Head
-  /** The branch before a switch, if one of its commands was still running. Only a run can then tell its own edits apart. */
+  /** The branch before a switch, if one of its commands was still running or its files could not be listed. Only a run can then tell its own edits apart. */
   mixedWith?: string | undefined
   sent: Map<string, Sent>
   /** The box's edits that the latest syncs replaced. */

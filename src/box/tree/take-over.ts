@@ -1,5 +1,5 @@
 /** Records which checkout and branch the edits in a box belong to, for `--sync-back`. */
-import { decideTakeOver, type Head } from '../../model/repo/return-check.ts'
+import { decideForeignFiles, decideTakeOver, type Head } from '../../model/repo/return-check.ts'
 import { othersSince } from '../../model/repo/sharing.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { relationTo } from './head.ts'
@@ -12,24 +12,26 @@ import type { Pairing, Turn } from './turn.ts'
  */
 export const takeOver = async ({ session, record, pairing }: Turn, tree: WorkTree, head: Head): Promise<string | null> => {
   const { history, others, own, isWatched } = await session.facts
-  const { branch, mixedWith } = decideTakeOver(record, {
-    scope: pairing.partial ? 'partial' : 'whole',
-    relation: record.head ? await relationTo(tree, record.head, head) : 'same',
-    // A watch follows the checkout, so its command serves the new branch.
-    runningCommands: Math.max(0, own.length - Number(isWatched)),
-  })
+  const scope = pairing.partial ? 'partial' : 'whole'
+  const relation = record.head ? await relationTo(tree, record.head, head) : 'same'
+  const earlierBranch = record.mixedWith ?? record.head?.branch
+  const { branch, mixedWith } = decideTakeOver(record, { scope, relation, runningCommands: own.length, isWatched })
   if (branch !== 'stays') record.head = head
   record.mixedWith = mixedWith
   if (others.length === 0 && pairing.isUnused && history.length === 0) {
     record.foreign = []
     return null
   }
-  if (others.length > 0 || othersSince(record, history) !== 'nothing') record.foreign = null
-  // Only a whole sync has saved the results of an unfinished --sync-back, which would otherwise count as foreign.
-  if (others.length > 0 || pairing.partial) return null
-  if (record.foreign !== null && branch !== 'changes') return null
+  const wasShared = record.foreign === null || othersSince(record, history) !== 'nothing'
+  const whenIdle = wasShared ? 'earlier' : 'none'
+  const action = decideForeignFiles({ scope, branch, otherCheckouts: others.length > 0 ? 'running' : whenIdle })
+  if (action === 'keep') return null
+  record.foreign = null
+  if (action === 'unknown') return null
   const { files, problem } = await listTree(session, tree, record.sent, 'skip')
-  if (problem !== null && record.foreign === null) return problem
+  if (problem !== null && wasShared) return problem
+  // A folder that could not be listed may have files of the earlier branch.
+  if (problem !== null) record.mixedWith = earlierBranch
   record.foreign = [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path))
   return null
 }

@@ -31,8 +31,9 @@ export interface TakeOverFacts {
   /** `partial`: one step of a watch, which leaves the box's other edits in place. */
   scope: 'whole' | 'partial'
   relation: BranchRelation
-  /** How many commands from before the sync may still write. */
+  /** How many commands from before the sync may still write, including that of a watch. */
   runningCommands: number
+  isWatched: boolean
 }
 
 export interface TakeOver {
@@ -44,12 +45,29 @@ export interface TakeOver {
 /** Which branch the box's edits belong to after a sync. They are mixed until a sync finds that no earlier command is left. */
 export const decideTakeOver = (
   { head, mixedWith }: { head?: Head; mixedWith?: string | undefined },
-  { scope, relation, runningCommands }: TakeOverFacts,
+  { scope, relation, runningCommands, isWatched }: TakeOverFacts,
 ): TakeOver => {
+  // A watch follows the checkout, so its command serves the new branch.
+  const hasEarlierCommand = runningCommands > (isWatched ? 1 : 0)
   if (scope === 'partial') return { branch: relation === 'other' ? 'stays' : 'continues', mixedWith }
-  if (relation === 'other') return { branch: 'changes', mixedWith: runningCommands > 0 ? head?.branch : undefined }
-  if (mixedWith !== undefined && runningCommands === 0) return { branch: 'changes', mixedWith: undefined }
+  if (relation === 'other') return { branch: 'changes', mixedWith: hasEarlierCommand ? head?.branch : undefined }
+  if (mixedWith !== undefined && !hasEarlierCommand) return { branch: 'changes', mixedWith: undefined }
   return { branch: 'continues', mixedWith }
+}
+
+export interface ForeignFileFacts {
+  scope: TakeOverFacts['scope']
+  branch: TakeOver['branch']
+  /** `running`: a command of another checkout may still write. `earlier`: one has synced, or the recorded list is missing. */
+  otherCheckouts: 'none' | 'earlier' | 'running'
+}
+
+/** What becomes of the recorded list of the box's files that belong to another checkout or branch. */
+export const decideForeignFiles = ({ scope, branch, otherCheckouts }: ForeignFileFacts): 'keep' | 'list' | 'unknown' => {
+  if (otherCheckouts === 'running') return 'unknown'
+  // Only a whole sync has saved the results of an unfinished --sync-back, which would otherwise count as foreign.
+  if (otherCheckouts === 'earlier') return scope === 'whole' ? 'list' : 'unknown'
+  return branch === 'changes' ? 'list' : 'keep'
 }
 
 /** Edits in the box that one sync replaced. */
