@@ -194,7 +194,9 @@ const unverifiedKey = async (
   if (reason === 'protected.labels-unreadable' && named.kind === 'finding') return named.row.target_id
   if (type !== 'resource' || (verdict !== 'gone' && verdict !== 'ended')) return null
   const [ref, full] = named.kind === 'owner' ? [named.ref, named.key] : named.kind === 'finding' ? [named.row.ref, key] : []
-  if (!ref || !full) return null
+  if (!full) return null
+  // A finding about unreadable tags has no ref, so no record shows what became of its resource.
+  if (!ref) return full
   const now = await store.now()
   const owner = await store.read((session) => loadOwner(session, ref, now))
   const isVerified = owner?.removals.some(

@@ -19,6 +19,7 @@ it.runIf(tier === 'release').each([
   ["the backstop of an earlier attempt's pool machine", 656],
   ['an orphan that was relabelled while its removal waits for a retry', 513],
   ["an orphan's disk that was relabelled partway through its removal", 952],
+  ["an orphan's disk whose tags were unreadable for a while", 327],
   ['a create under a freeze', 640],
   ['a retagged disk whose last retry failed to read it', 775],
   ['orphans that exceed the deletion limits after a failed sweep', 718],
