@@ -6,6 +6,10 @@ import { patience } from './test/support/until.ts'
 
 const lag = Boolean(process.env.LEASEHOLD_TEST_LAG)
 
+// For every process of a run: Go programs such as the Engine collect garbage less often, and huge pages make a worker's forks cheaper.
+process.env.GOGC ??= '300'
+process.env.GLIBC_TUNABLES ??= 'glibc.malloc.hugetlb=1'
+
 // For two cores: about a third of a file's time is spent waiting, and more with services.
 const maxWorkers = tier === 'quick' ? 3 : 4
 
@@ -23,7 +27,8 @@ const projectOf = ([worker, include]: [Worker, string[]]): TestProjectInlineConf
     experimental: { viteModuleRunner: lag || !process.features.typescript, nodeLoader: false },
     unstubEnvs: true,
     // Spawning a process costs time in proportion to the parent's memory, and the prune suites spawn git thousands of times.
-    execArgv: ['--max-semi-space-size=4', '--max-old-space-size=1024'],
+    // The memory reducer would collect a worker's whole heap whenever a test waits.
+    execArgv: ['--max-semi-space-size=4', '--max-old-space-size=1024', '--no-memory-reducer'],
     // Node.js processes that tests start reuse compiled code instead of stripping types again.
     // The cloud SDKs would otherwise look for a metadata service.
     env: {

@@ -5,7 +5,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 tier=${1:?usage: test-services.sh merge|release}
-PATH=$PWD/node_modules/.bin:$PATH:/usr/sbin:/sbin:$PWD/.tmp/sops/bin:$PWD/.tmp/deploy/bin
+PATH=$PATH:/usr/sbin:/sbin:$PWD/.tmp/sops/bin:$PWD/.tmp/deploy/bin
 
 install() { # install NAME COMMAND...
   local name=$1 start=$SECONDS
@@ -98,6 +98,6 @@ from_conda_forge || status=1
 iam_evaluator || status=1
 wait $! || status=1
 if [ "$tier" = release ] && [ ! -d .tmp/stand-ins ]; then
-  install 'the stand-ins for public images' test/support/deploy/build.sh .tmp/stand-ins || status=1
+  PATH=$PWD/node_modules/.bin:$PATH install 'the stand-ins for public images' test/support/deploy/build.sh .tmp/stand-ins || status=1
 fi
 exit "$status"
