@@ -9,12 +9,11 @@ import { eachStore, emptySqliteDatabase } from '../support/stores.ts'
 import { jsonOf } from './cli.ts'
 import { losses } from './compare.ts'
 import type { Coordinator } from './coordinator.ts'
-import { cloudReleases, readJson, releases, restoreDatabase, withUpgraded } from './fixtures.ts'
+import { cloudReleases, markInPlace, readJson, releases, restoreDatabase, withUpgraded } from './fixtures.ts'
 import { execute, rowsOf } from './sql.ts'
 
 /** A migration that moves or converts values on purpose needs the same change applied to `before` here. */
-const lostRows = async (release: string, target: string, open: () => Promise<Store>): Promise<string[]> => {
-  await restoreDatabase(release, target)
+const lostRows = async (target: string, open: () => Promise<Store>): Promise<string[]> => {
   const before = await rowsOf(target)
   await (await open()).close()
   return losses(before, await rowsOf(target))
@@ -38,13 +37,12 @@ describe.each(releases)('release %s', (release) => {
   eachStore(
     'its database',
     (_open, database) => {
-      it('keeps every row and value through the migrations', async () => {
-        const empty = await database()
-        expect(await lostRows(release, empty.target, () => openStore(empty.target))).toEqual([])
-      })
-
-      it('gives the same API answers, and its leases and removals continue', async () => {
-        await withUpgraded(release, await database(), async (coordinator) => {
+      it('keeps every row and value, gives the same API answers, and its leases and removals continue', async () => {
+        const prepare = async (target: string) => {
+          expect(await lostRows(target, () => openStore(target))).toEqual([])
+          await markInPlace(target)
+        }
+        await withUpgraded(release, { ...(await database()), prepare }, async (coordinator) => {
           const run = <T>(line: string) => jsonOf<T>(coordinator.cli(`${line} --json`))
           expect(await lostAnswers(release, coordinator)).toEqual([])
           await coordinator.start()
@@ -83,7 +81,8 @@ describe('the comparison with a release', () => {
     const empty = emptySqliteDatabase()
     onTestFinished(() => empty.drop())
     const planted = { number: migrations.length + 1, name: 'planted', mark: 'expand' as const, statements: [statement] }
-    expect(await lostRows(release, empty.target, () => openSqliteStore(empty.target, [...migrations, planted]))).toEqual(lost)
+    await restoreDatabase(release, empty.target)
+    expect(await lostRows(empty.target, () => openSqliteStore(empty.target, [...migrations, planted]))).toEqual(lost)
   })
 
   it('reports a changed answer, a broken audit chain and blocked deletions in a damaged copy', async () => {
@@ -98,12 +97,22 @@ describe('the comparison with a release', () => {
   })
 })
 
+const expectOnlyUnsentEvents = async ({ notify, store }: Coordinator): Promise<void> => {
+  const sent = await notify()
+  const events = await store.read(({ db }) => db.selectFrom('events').selectAll().where('code', 'like', 'lease.%').orderBy('seq').execute())
+  const lastSent = events.findIndex(({ code }) => code === 'lease.active')
+  expect(lastSent).toBeGreaterThan(0)
+  expect(sent).toEqual(events.slice(lastSent + 1).map(({ id }) => id))
+  expect(await notify()).toEqual([])
+}
+
 describe.each(cloudReleases)('release %s', (release) => {
   eachStore(
     'its cloud data',
     (_open, database) => {
-      it('finishes a removal from each open state, and deletes a priced cloud machine', async () => {
+      it('sends the unsent notifications, finishes a removal from each open state, and deletes a priced cloud machine', async () => {
         await withUpgraded(release, await database(), async (coordinator) => {
+          await expectOnlyUnsentEvents(coordinator)
           const { cli, cloud, get, store } = coordinator
           const rows = await store.read(({ db }) => db.selectFrom('removals').select('state').distinct().orderBy('state').execute())
           expect(rows.map(({ state }) => state)).toEqual(['closed', 'gave-up', 'gone', 'preparing', 'removing', 'verifying'])
@@ -117,19 +126,6 @@ describe.each(cloudReleases)('release %s', (release) => {
             await jsonOf(cli(`lease release ${id} --delete --json`))
           const finished = { ...waiting, 'gave-up': 'gone', cloud: 'gone' }
           expect([await cleanupStates(coordinator), cloud.fake.left()]).toMatchObject([finished, [0, 0, 0]])
-        })
-      })
-
-      it('sends a notification target exactly the events that it has not received', async () => {
-        await withUpgraded(release, await database(), async ({ notify, store }) => {
-          const sent = await notify()
-          const events = await store.read(({ db }) =>
-            db.selectFrom('events').selectAll().where('code', 'like', 'lease.%').orderBy('seq').execute(),
-          )
-          const lastSent = events.findIndex(({ code }) => code === 'lease.active')
-          expect(lastSent).toBeGreaterThan(0)
-          expect(sent).toEqual(events.slice(lastSent + 1).map(({ id }) => id))
-          expect(await notify()).toEqual([])
         })
       })
     },

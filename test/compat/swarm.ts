@@ -1,7 +1,7 @@
 /** A fake Swarm with its git repository, which can be saved and rebuilt. */
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
 import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'
 import { FakeSwarm } from '../support/swarm-engine.ts'
 import { startMs } from './clock.ts'
@@ -12,6 +12,26 @@ export type SwarmStep = { commit: Record<string, string> } | { write: Omit<Engin
 /** Signed records contain the repository's address, so it is fixed and git redirects it to the temporary folder. */
 export const repoURL = '/example/apps.git'
 
+const builtFolders = new Map<string, { path: string; content: Buffer | null }[]>()
+
+/** Fills an empty folder with `build`, or with what that made for the same key. Only contents are kept: no links, modes or times. */
+const buildOnce = (folder: string, key: string, build: () => void): void => {
+  const built = builtFolders.get(key)
+  if (built !== undefined) {
+    for (const { path, content } of built) {
+      if (content === null) mkdirSync(join(folder, path), { recursive: true })
+      else writeFileSync(join(folder, path), content)
+    }
+    return
+  }
+  build()
+  const entries = readdirSync(folder, { recursive: true, withFileTypes: true }).map((entry) => {
+    const file = join(entry.parentPath, entry.name)
+    return { path: relative(folder, file), content: entry.isDirectory() ? null : readFileSync(file) }
+  })
+  builtFolders.set(key, entries)
+}
+
 export const openSwarm = async (folder: string, history: readonly SwarmStep[] = []) => {
   const [repository, bin] = [mkdtempSync(join(folder, 'repository-')), mkdtempSync(join(folder, 'bin-'))]
   const wrapper = `#!/bin/sh\nPATH=\${PATH#*:} exec git -c 'url.${repository}.insteadOf=${repoURL}' "$@"\n`
@@ -20,7 +40,6 @@ export const openSwarm = async (folder: string, history: readonly SwarmStep[] = 
   const env = { PATH: process.env['PATH'], GIT_CONFIG_NOSYSTEM: '1', GIT_AUTHOR_DATE: date, GIT_COMMITTER_DATE: date }
   const git = (...args: string[]) =>
     execFileSync('git', ['-c', 'user.name=example', '-c', 'user.email=example@example.org', ...args], { cwd: repository, env })
-  git('init', '--quiet', '--initial-branch=main', '--template=')
 
   const fake = Object.assign(new FakeSwarm(), { clusterId: 'examplecluster00000000000', clock: startMs })
   const steps: SwarmStep[] = []
@@ -38,9 +57,11 @@ export const openSwarm = async (folder: string, history: readonly SwarmStep[] = 
     git('add', '.')
     git('commit', '--quiet', '--message=Update')
   }
-  for (const step of history) {
-    if ('commit' in step) commit(step.commit)
-    else await fake.engine.call({ ...step.write, signal: new AbortController().signal })
-  }
+  const commits = history.flatMap((step) => step.commit ?? [])
+  buildOnce(repository, JSON.stringify(commits), () => {
+    git('init', '--quiet', '--initial-branch=main', '--template=')
+    for (const files of commits) commit(files)
+  })
+  for (const step of history) if ('write' in step) await fake.engine.call({ ...step.write, signal: new AbortController().signal })
   return { fake, engine, steps, commit, environment: { PATH: `${bin}:${process.env['PATH']}` } }
 }
