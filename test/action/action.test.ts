@@ -1,7 +1,7 @@
 /** The action's steps as separate processes, against a real coordinator. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { executable } from '../support/coordinator.ts'
@@ -13,7 +13,8 @@ let world
 beforeAll(async () => void (world = await startWorld()))
 afterAll(() => world.stop())
 
-const jobWith = async (inputs, options) => {
+/** By default the bundled command is on PATH, which starts faster than the action's own sources. The first test uses those. */
+const jobWith = async (inputs, options = { env: { PATH: `${dirname(executable)}:${process.env.PATH}` } }) => {
   const user = await world.newToken()
   return { user, ...startJob({ url: world.url, token: user.token, ...inputs }, options) }
 }
@@ -123,10 +124,11 @@ describe('a cloud machine', () => {
   })
 
   it('expires after kill -9 of everything', async () => {
-    const job = await jobWith({ backend: 'sim', idle: `${5 * patience}s` })
+    const job = await jobWith({ backend: 'sim', idle: '10m' })
     await succeeds(job.main().ended)
     expect(job.processes()).toHaveLength(1)
     await job.killAll()
+    world.age(job.state().leaseID, 600_000)
     await nothingIsLeft(job, 'expired')
   })
 

@@ -21,7 +21,7 @@ export const openWorld = async (mode, prepare) => {
   const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort(), env })
   const user = boxAt(root, '', environment)
   const json = async (...words) => {
-    const { status, out, err } = await user.cli([...words, '--json'])
+    const { status, out, err } = await user.inProcess.cli([...words, '--json'])
     if (status !== 0) throw new Error(`${words.join(' ')}: ${err}`)
     return JSON.parse(out)
   }

@@ -1,5 +1,5 @@
 /** Every caller that can open a removal of a lease's box, against every reason for a box to stay. ARCHITECTURE.md lists the callers. */
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { attachBox } from '../../src/library/index.ts'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
@@ -165,11 +165,14 @@ it.each(rows.filter((row) => tierOfRow(row) === tier))(
     const computer = await openComputer(mode, { provider })
     const { root, json, settle, pass } = computer
     const isCloud = provider === 'simulated'
+    sh(`${root}/a`, 'git init -q')
+    // Without a commit, this is all that a checkout does.
+    const checkOut = (branch) => writeFileSync(`${root}/a/.git/HEAD`, `ref: refs/heads/${branch}\n`)
     for (const [slug, leave] of Object.entries(isCloud ? onCloud : reasons)) {
-      sh(`${root}/a`, `git init -q; git checkout -qb ${slug}`)
+      checkOut(slug)
       await leave(computer, `--reuse . --slug ${slug}`)
     }
-    sh(`${root}/a`, 'git checkout -qb other')
+    checkOut('other')
     const ids = (await json('list')).map(({ id }) => id)
     expect(ids).toHaveLength(all.length)
     for (const [at, [minutes, act, stay, cloudStay = stay]] of callers[name].steps.entries()) {

@@ -5,15 +5,14 @@ import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
-import { PassThrough, Readable } from 'node:stream'
 import { expect, onTestFinished } from 'vitest'
-import { runCli } from '../../src/cli/main.ts'
 import { currentLabels } from '../../src/model/direct/guard-files.ts'
 import { decideDirect } from '../../src/model/direct/table.ts'
 import { openClaims } from '../../src/store/claims.ts'
 import { executable, freePort, startCoordinator } from '../support/coordinator.ts'
-import { seedData } from '../support/databases.ts'
+import { ageLeases, seedData } from '../support/databases.ts'
 import { cleaningEnds } from '../support/leftovers.ts'
+import { runWithStreams } from '../support/run-here.ts'
 import { dockerAt, readEngine, untilStopped } from '../support/services/docker-command.ts'
 import { isSharedEngine } from '../support/services/docker-suite.ts'
 import { patience, until } from '../support/until.ts'
@@ -52,13 +51,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
   }
   const cli = async (line, from = 'a', variables = {}, ask?) => {
     if (line.startsWith('cleanup') && isSharedEngine(host)) throw new Error("cleanup would see other suites' boxes: use withOwnDocker")
-    const said = { out: '', err: '' }
-    const [out, err] = ['out', 'err'].map((name) => (text) => {
-      said[name] += text
-    })
-    const stdio = { stdin: Readable.from([]), stdout: new PassThrough().on('data', out), stderr: new PassThrough().on('data', err) }
-    const io = { out, err, stdio, environment: { ...environment, ...variables }, folder: join(root, from), home: root, now: Date.now }
-    return { status: await runCli(wordsOf(line), { ...io, ask }), ...said }
+    return runWithStreams(wordsOf(line), { environment: { ...environment, ...variables }, folder: join(root, from), home: root, ask })
   }
   const ok = async (line, ...more) => {
     const result = await cli(line, ...more)
@@ -103,8 +96,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
   }
   /** A jump of a coordinator's clock would count as downtime, so its leases are made older instead. */
   const passAtCoordinator = async (ms) => {
-    const times = ['created_at', 'last_touched_at', 'expires_at', 'due_at'].map((name) => `${name} = ${name} - ${ms}`)
-    sql(`update leases set ${times.join()} where state = 'active'`)
+    sql(ageLeases(ms))
     const isDue = (lease) => lease.state === 'active' && Date.parse(lease.expiresAt) < Date.now() && lease.cleanup.state === 'none'
     await until(async () => !(await json('list')).some(isDue), 'the leases expire')
   }

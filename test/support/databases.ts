@@ -46,6 +46,12 @@ export const seedData = (data: string, mode: string): void => {
   writeFileSync(join(folder, 'leasehold.db'), migrated, { mode: 0o600 })
 }
 
+/** A statement that makes a coordinator's active leases older. It ends with its condition. */
+export const ageLeases = (ms: number): string => {
+  const times = ['created_at', 'last_touched_at', 'expires_at', 'due_at'].map((name) => `${name} = ${name} - ${ms}`)
+  return `update leases set ${times.join()} where state = 'active'`
+}
+
 const asAdmin = async (url: string, statement: string): Promise<void> => {
   const client = new pg.Client({ connectionString: url })
   await client.connect()

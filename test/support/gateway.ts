@@ -4,16 +4,18 @@ import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { text } from 'node:stream/consumers'
 import { onTestFinished } from 'vitest'
-import { freePort, leasehold, request, startCoordinator } from './coordinator.ts'
+import { freePort, request, startCoordinator } from './coordinator.ts'
+import { ageLeases } from './databases.ts'
+import { runHere } from './run-here.ts'
 import { until } from './until.ts'
 
 export const startWorld = async (env = {}) => {
   const data = realpathSync(mkdtempSync(join(tmpdir(), 'lh-world-')))
   const coordinator = await startCoordinator({ data, port: await freePort(), env })
   const api = async (method, path, body) => (await request(coordinator, coordinator.token(), method, path, body)).body
-  const cli = (...words) => leasehold(words, { env: { LEASEHOLD_DATA: data }, cwd: data })
   await api('POST', '/v1/backends', { name: 'sim', provider: 'simulated' })
   await api('POST', '/v1/backends', { name: 'slow', provider: 'simulated', config: { startSeconds: 3600, createDeadlineSeconds: 7200 } })
   const lease = async (id) => (await api('GET', `/v1/leases/${id}`)).lease
@@ -25,7 +27,15 @@ export const startWorld = async (env = {}) => {
     lease,
     gone: (id) => until(async () => await lease(id).then((one) => one.cleanup.state === 'gone' && one), `${id} is deleted`),
     /** Read from the simulated cloud itself, not from the coordinator's records. */
-    machines: async () => JSON.parse((await cli('admin', 'simulate', 'list', '--json')).stdout).filter(({ kind }) => kind === 'machine'),
+    machines: async () => {
+      const { out } = await runHere(data, data, ['admin', 'simulate', 'list', '--json'])
+      return JSON.parse(out).filter(({ kind }) => kind === 'machine')
+    },
+    /** Moves a lease into the past. A jump of the coordinator's clock would count as downtime. */
+    age: (id, ms) => {
+      using database = new DatabaseSync(join(data, 'leasehold.db'), { timeout: 10_000 })
+      database.prepare(`${ageLeases(ms)} and id = ?`).run(id)
+    },
     async newToken() {
       const name = `job-${++tokens}`
       const made = await api('POST', '/v1/tokens', { name, role: 'user', project: 'default' })

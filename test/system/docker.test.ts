@@ -8,6 +8,8 @@ import { openStore } from '../../src/store/open.ts'
 import type { Store } from '../../src/store/store.ts'
 import { byHand, pathsOf, sweepUp, type Hand, type Parts } from '../providers/docker/support.ts'
 import { freePort, killCoordinators, leasehold, startCoordinator } from '../support/coordinator.ts'
+import { seedData } from '../support/databases.ts'
+import { runHere } from '../support/run-here.ts'
 import type { DockerEngine } from '../support/services/docker.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 import { patience, until } from '../support/until.ts'
@@ -28,6 +30,7 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
     engine = await dockerEngine()
     hand = byHand(engine)
     data = mkdtempSync(join(tmpdir(), 'leasehold-docker-system-'))
+    seedData(data, 'coordinator')
     options = { data, port: await freePort(), env: {} }
   })
   afterEach(async () => {
@@ -39,9 +42,9 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
   })
   const cli = (...args: string[]) => leasehold(args, { env: { LEASEHOLD_DATA: data, LEASEHOLD_PORT: String(options.port) }, cwd: data })
   const json = async <T>(...args: string[]): Promise<T> => {
-    const ran = await cli(...args, '--json')
+    const ran = await runHere(data, data, [...args, '--json'], { LEASEHOLD_PORT: String(options.port) })
     expect(ran, args.join(' ')).toMatchObject({ status: 0 })
-    return JSON.parse(ran.stdout) as T
+    return JSON.parse(ran.out) as T
   }
   const addBackend = async (): Promise<void> => {
     const ran = await cli(

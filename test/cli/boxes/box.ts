@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { cleanEnvironment, executable } from '../../support/coordinator.ts'
+import { runWithStreams } from '../../support/run-here.ts'
 import { until } from '../../support/until.ts'
 
 /** Starts a program as the leader of its own process group, without a terminal. */
@@ -29,16 +30,23 @@ export const boxAt = (root, id, env) => {
     child.stdin.end(input)
     return ended
   }
+  const cliInProcess = (words, { input = '', cwd = folder, env: more = {} } = {}) =>
+    runWithStreams(words, { environment: { ...options.env, ...more }, folder: cwd, home: root }, input)
+  const commandsBy = (run) => ({
+    cli: run,
+    sh: (script, flags = [], more = {}) => run(['run', '--id', id, ...flags, '--', 'sh', '-c', script], more),
+  })
   return {
     id,
     root,
     folder,
     git,
     start,
-    cli,
+    ...commandsBy(cli),
+    /** The same commands without a start of Node.js, for set-up and for cases that need no process. */
+    inProcess: commandsBy(cliInProcess),
     /** What to put before a command so that it runs in the box. */
     prefix: [executable, 'run', '-q', '--id', id, '--'],
-    sh: (script, flags = [], more = {}) => cli(['run', '--id', id, ...flags, '--', 'sh', '-c', script], more),
     write: (files) => {
       for (const [path, text] of Object.entries(files)) {
         mkdirSync(dirname(join(folder, path)), { recursive: true })
@@ -47,3 +55,6 @@ export const boxAt = (root, id, env) => {
     },
   }
 }
+
+/** For cases that the pod's suite already runs through the executable. */
+export const inProcess = (box) => ({ ...box, ...box.inProcess })

@@ -10,7 +10,7 @@ import { openOperator } from '../../support/operator.ts'
 import { dockerEngine, withEachEngine } from '../../support/services/docker-suite.ts'
 import { tier } from '../../support/tiers.ts'
 import { patience } from '../../support/until.ts'
-import { boxAt } from './box.ts'
+import { boxAt, inProcess } from './box.ts'
 import { supportsDailyUse } from './daily.ts'
 import { leavesNoWrapper } from './output.ts'
 import { endsCommands, worksInParallel } from './parallel.ts'
@@ -39,8 +39,8 @@ withEachEngine("run in a Docker box (needs Debian's busybox-static)", () => {
   })
 
   behavesAsWithoutRun(() => box)
-  passesVariablesAndDownloads(() => box)
-  syncs(() => box)
+  passesVariablesAndDownloads(() => inProcess(box))
+  syncs(() => inProcess(box))
   supportsDailyUse(() => box)
   worksInParallel(() => box)
   endsCommands(() => box)

@@ -11,7 +11,7 @@ import { openClaims } from '../../../src/store/claims.ts'
 import { guestSuite, relay, startGuest } from '../../support/guest/index.ts'
 import { until } from '../../support/until.ts'
 import { leaseView, startCoordinator } from '../coordinator.ts'
-import { boxAt } from './box.ts'
+import { boxAt, inProcess } from './box.ts'
 import { supportsDailyUse } from './daily.ts'
 import { passesVariablesAndDownloads, syncs } from './transfer.ts'
 import { behavesAsWithoutRun } from './transparency.ts'
@@ -55,8 +55,8 @@ guestSuite('run on an SSH box', () => {
   }
 
   behavesAsWithoutRun(() => box)
-  passesVariablesAndDownloads(() => box)
-  syncs(() => box)
+  passesVariablesAndDownloads(() => inProcess(box))
+  syncs(() => inProcess(box))
   supportsDailyUse(
     () => box,
     (port) => `python3 -m http.server -b 127.0.0.1 -d site ${port} > /dev/null 2>&1`,

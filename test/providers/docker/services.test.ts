@@ -33,6 +33,7 @@ withEachEngine('services beside a box', () => {
 
   describe.each(['direct', 'coordinator'])('in mode %s', (mode) => {
     let world
+    const cli = (...given) => world.inProcess.cli(...given)
     const configure = (file, folder = world.folder) => writeFileSync(join(folder, '.leasehold.yml'), JSON.stringify(file))
     const run = async (script, flags = [], cwd = world.folder) => {
       const ran = await world.cli(['run', ...flags, '--', 'sh', '-ec', script], { cwd })
@@ -44,7 +45,7 @@ withEachEngine('services beside a box', () => {
       world = await openWorld(mode, () => ({ provider: 'docker', settings }))
     })
     afterAll(async () => {
-      await world.cli(['stop', '--mine', '--yes', '--reclaim'])
+      await cli(['stop', '--mine', '--yes', '--reclaim'])
       await world.close()
     })
 
@@ -81,9 +82,9 @@ withEachEngine('services beside a box', () => {
       expect(await run('redis-cli get n')).toMatchObject({ id: first.id, out: '1\n', err: expect.stringContaining('starting it again') })
       const service = await serviceOf(first.id)
       await stop((await partsOf(first.id)).find((one) => one !== service))
-      expect((await world.cli(['logs', first.id, '--service', 'cache'])).out).toContain('Ready to accept')
+      expect((await cli(['logs', first.id, '--service', 'cache'])).out).toContain('Ready to accept')
       expect(await run('redis-cli get n')).toMatchObject({ id: first.id, out: '1\n' })
-      expect(await world.cli(['stop', '--reuse', '.'])).toMatchObject({ status: 0 })
+      expect(await cli(['stop', '--reuse', '.'])).toMatchObject({ status: 0 })
       expect([await leftOf(first.id), (await partsOf(second.id)).length]).toEqual([[], 2])
     })
 
@@ -92,21 +93,21 @@ withEachEngine('services beside a box', () => {
       const { id, cloudID } = await world.json('warmup')
       const [[database], service] = [await partsOf(id, 'container', 'leasehold.service=db'), await serviceOf(id)]
       await docker('kill', cloudID)
-      expect(await world.cli(['cp', '.leasehold.yml', `${id}:`])).toMatchObject({ status: 0 })
-      expect(await world.cli(['status', id, '--wait'])).toMatchObject({ status: 1, err: expect.stringContaining('service cache') })
+      expect(await cli(['cp', '.leasehold.yml', `${id}:`])).toMatchObject({ status: 0 })
+      expect(await cli(['status', id, '--wait'])).toMatchObject({ status: 1, err: expect.stringContaining('service cache') })
       await docker('start', service)
       const pid = await docker('exec', cloudID, 'sh', '-c', 'until pidof redis-server; do sleep 0.05; done')
       const plant = `sed -i '1s/.*/${pid}/' /data/postmaster.pid`
       await docker('run', '--rm', '--network', 'none', '--user', '999', '--volumes-from', database, clientImage, 'sh', '-c', plant)
       expect((await world.json('warmup')).id).toBe(id)
-      expect(await world.cli(['status', id, '--wait'])).toMatchObject({ status: 0 })
-      expect((await world.cli(['logs', id, '--service', 'db'])).out).toContain('already exists')
+      expect(await cli(['status', id, '--wait'])).toMatchObject({ status: 0 })
+      expect((await cli(['logs', id, '--service', 'db'])).out).toContain('already exists')
       await world.json('stop', id)
     })
 
     it.runIf(mode === 'coordinator')('are not reported ready to a caller who may not check them', async () => {
       const { secret } = await world.json('admin', 'token', 'create', 'watcher', '--role', 'reader')
-      const wait = ({ id }) => world.cli(['status', id, '--wait'], { env: { LEASEHOLD_TOKEN: secret } })
+      const wait = ({ id }) => cli(['status', id, '--wait'], { env: { LEASEHOLD_TOKEN: secret } })
       configure({})
       expect(await wait(await world.json('warmup'))).toMatchObject({ status: 0, err: '' })
       configure({ services: { cache } })
@@ -126,9 +127,9 @@ withEachEngine('services beside a box', () => {
       expect(new Set(holds.map(({ targetID }) => targetID))).toEqual(new Set([`docker/engine/${cloudID}`]))
       await world.json('hold', 'add', `docker/engine/${name}`, '--reason', 'data')
       for (const hold of holds) await world.json('hold', 'remove', hold.id)
-      expect([(await world.cli(['stop', id])).status, (await leftOf(id)).length]).toEqual([7, parts.length])
+      expect([(await cli(['stop', id])).status, (await leftOf(id)).length]).toEqual([7, parts.length])
       await world.json('hold', 'remove', name)
-      expect([(await world.cli(['stop', id])).status, await leftOf(id)]).toEqual([0, []])
+      expect([(await cli(['stop', id])).status, await leftOf(id)]).toEqual([0, []])
     })
 
     it.runIf(runsAll)('stay while another container uses their data or copies one, and are deleted after a prune', async () => {
@@ -143,12 +144,12 @@ withEachEngine('services beside a box', () => {
         const earlier = foreign
         foreign = await docker('create', '--network', 'none', ...flags, clientImage, 'true')
         if (earlier) await docker('rm', earlier)
-        expect(await world.cli(['stop', id])).toMatchObject({ status: 7 })
+        expect(await cli(['stop', id])).toMatchObject({ status: 7 })
         expect(await leftOf(id)).toEqual(expect.arrayContaining(parts))
       }
       await docker('rm', '--force', service)
       await docker('rm', '--force', ...(await partsOf(id)))
-      expect(await world.cli(['stop', id])).toMatchObject({ status: 0 })
+      expect(await cli(['stop', id])).toMatchObject({ status: 0 })
       expect(await leftOf(id)).toEqual([])
     })
 
@@ -205,7 +206,7 @@ withEachEngine('services beside a box', () => {
         return (await docker('inspect', '--format', '{{.State.Running}}', service)) === 'false'
       }
       await expect.poll(isStopped, { interval: 500 }).toBe(true)
-      expect(await world.cli(['stop', id])).toMatchObject({ status: 7 })
+      expect(await cli(['stop', id])).toMatchObject({ status: 7 })
       expect(await leftOf(id)).toEqual(parts)
       await world.json('hold', 'remove', id)
       await world.json('stop', id)

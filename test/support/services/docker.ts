@@ -145,13 +145,15 @@ export const makeImage = async (
     mkdirSync(join(folder, dirname(to)), { recursive: true })
     copyFileSync(realpathSync(from), join(folder, to))
   }
-  for (const program of [...programs, ...more]) {
+  const files = [...programs, ...more].map((program) => {
     const file = program === 'node' ? process.execPath : found(program)
     if (file === null) throw new Error(`an image can't be made: ${program} is missing`)
     copy(file, `/bin/${program}`)
-    const { stdout } = await run('ldd', [file]).catch(() => ({ stdout: '' }))
-    for (const [library] of stdout.matchAll(/\/\S+\.so\S*/g)) copy(library)
-  }
+    return file
+  })
+  // ldd fails if a program is static, but still lists the libraries of the others.
+  const { stdout } = await run('ldd', files).catch((error) => error)
+  for (const [library] of stdout.matchAll(/\/\S+\.so\S*/g)) copy(library)
   symlinkSync('bin', join(folder, 'sbin'))
   await run('sh', ['-c', `tar -C "$1" -c . | docker --host "$2" import --change 'ENV PATH=${programPath}' - ${name}`, 'sh', folder, host])
 }
