@@ -57,9 +57,9 @@ const releaseOnly = [
 const partlyRelease = [
   'test/system/{install,kubernetes,runners-real}.test.ts',
   'test/system/{coordinator,kill}.test.ts',
-  'test/cli/{own-code,return}-model.test.ts',
+  'test/cli/{checkouts,return}-model.test.ts',
   'test/modes/develop.test.ts',
-  'test/modes/{deleters,own-run}.test.ts',
+  'test/modes/{deleters,lost-client}.test.ts',
   'test/cli/any-name.test.ts',
   'test/house/readme.test.ts',
   'test/prune/oracle.test.ts',

@@ -9,7 +9,7 @@ import { dockerEngine, withDocker } from '../../support/services/docker-suite.ts
 import { boxAt } from './box.ts'
 
 withDocker('checkouts and a Docker box', () => {
-  const image = 'leasehold-test-own-code:1'
+  const image = 'leasehold-test-checkouts:1'
   let scratch, one, two
   const words = (flags, script) => ['run', '--provider', 'docker', '--image', image, ...flags.split(' '), '--', 'sh', '-ec', script]
   const reused = (checkout, script, flags = '--sync') => checkout.cli(words(`--reuse ci --reclaim ${flags}`, script))
