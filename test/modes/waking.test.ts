@@ -1,14 +1,19 @@
 /** A work tree's expired box is started again by its next run. */
-import { writeFileSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { createEngineQueue, engineSlots } from '../../src/engine/budget/engine-queue.ts'
 import { sh } from '../cli/boxes/checkout.ts'
 import { dockerEngine, withOwnDocker, withEachEngine } from '../support/services/docker-suite.ts'
+import { tier } from '../support/tiers.ts'
 import { openWorkTree } from './work-tree-world.ts'
 import { openComputer, slow } from './world.ts'
 
 const day = 24 * 60
 const linesOf = (text) => text.trimEnd().split('\n')
+const removeShell = async ({ docker, root, cloudID }) => {
+  symlinkSync('missing', `${root}/sh`)
+  await docker('cp', `${root}/sh`, `${cloudID}:/bin/`)
+}
 
 withEachEngine('waking', () =>
   describe('the box of a work tree', slow, () => {
@@ -76,6 +81,8 @@ withEachEngine('waking', () =>
     it.each([
       ['is held', ({ ok }) => ok('hold add . --reason evidence --for 1m'), 'preserves it as it is'],
       ['differs from a new one', ({ ok }) => ok('backend update boxes --set network=internal'), 'its network is own'],
+      // Podman has another error for this than for the next row.
+      ...(tier === 'release' ? [['has lost its shell', removeShell, 'did not start again']] : []),
       [
         'fails to start',
         async ({ docker, root, cloudID }) => {

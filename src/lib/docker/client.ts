@@ -92,12 +92,12 @@ const textOf = async (answer: IncomingMessage): Promise<string> => {
   return Buffer.concat(chunks).toString()
 }
 
-const messageIn = (text: string): string => {
+const parseError = (text: string): { message: string; podmanCause?: string } => {
   try {
-    const { message } = JSON.parse(text) as { message?: unknown }
-    return typeof message === 'string' ? message : text
+    const { message, cause } = JSON.parse(text) as { message?: unknown; cause?: unknown }
+    return { message: typeof message === 'string' ? message : text, ...(typeof cause === 'string' && { podmanCause: cause }) }
   } catch {
-    return text
+    return { message: text }
   }
 }
 
@@ -179,10 +179,10 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
   }
 
   const failed = async (call: Pick<EngineCall, 'method' | 'path'>, answer: IncomingMessage): Promise<EngineError> => {
-    const said = messageIn(await textOf(answer))
+    const { message, podmanCause } = parseError(await textOf(answer))
     // The Engine was replaced by another version meanwhile.
-    if (/client version .* is too (new|old)/.test(said)) negotiated = null
-    return new EngineError(`${call.method} ${call.path}`, answer.statusCode ?? 0, said)
+    if (/client version .* is too (new|old)/.test(message)) negotiated = null
+    return new EngineError(`${call.method} ${call.path}`, answer.statusCode ?? 0, message, podmanCause)
   }
 
   const negotiate = async (signal: AbortSignal): Promise<string> => {

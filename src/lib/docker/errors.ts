@@ -6,12 +6,15 @@ export class EngineError extends Error {
   readonly status: number
   /** The Engine's own words. */
   readonly answer: string
+  /** Podman's fixed name for the kind of error. Docker has only the status. */
+  readonly podmanCause: string | undefined
 
-  constructor(call: string, status: number, answer: string) {
+  constructor(call: string, status: number, answer: string, podmanCause?: string) {
     const text = redact(answer)
     super(`${call}: ${text || `status ${status}`}`)
     this.status = status
     this.answer = text
+    this.podmanCause = podmanCause
   }
 }
 
@@ -28,3 +31,12 @@ export class EngineUnreachable extends Error {
 
 export const isStatus = (error: unknown, ...statuses: number[]): error is EngineError =>
   error instanceof EngineError && statuses.includes(error.status)
+
+const podmanCannotRun = new Set<string | undefined>([
+  'OCI permission denied',
+  'OCI runtime attempted to invoke a command that was not found',
+])
+
+/** Whether a start failed because the container's program is missing or not executable. Podman answers every failed start with 500. */
+export const cannotRun = (error: unknown): error is EngineError =>
+  isStatus(error, 400) || (isStatus(error, 500) && podmanCannotRun.has(error.podmanCause))

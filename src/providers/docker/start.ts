@@ -1,6 +1,6 @@
 /** Starts a stopped box again. Its deadline is written first, so that it ends on time even if the caller dies. */
 import { runExec } from '../../lib/docker/exec.ts'
-import { isStatus } from '../../lib/docker/errors.ts'
+import { cannotRun, isStatus } from '../../lib/docker/errors.ts'
 import { exportLines } from '../../lib/shell-variables.ts'
 import { guardFiles, labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels/index.ts'
@@ -77,8 +77,8 @@ export const startBox = async (
     try {
       await api.post(`/containers/${id}/start`, undefined, signal)
     } catch (error) {
-      // 400: the container cannot run, as without its shell. 404: it or its network is gone, which a direct box's next repair fixes.
-      if (isStatus(error, 400) || (isStatus(error, 404) && !request.direct)) return { refusal: error.message }
+      // 404: the container or its network is gone, which a direct box's next repair fixes.
+      if (cannotRun(error) || (isStatus(error, 404) && !request.direct)) return { refusal: error.message }
       throw error
     }
   }
