@@ -14,9 +14,13 @@ export const readEngine = async (host, path, query = {}) => {
 
 /** Also waits for the services of a box, which end with it. */
 export const untilStopped = async (host, container) => {
-  const { Id: id } = await readEngine(host, `/containers/${container}/json`)
-  const running = async () => (await readEngine(host, '/containers/json')).flatMap(({ Id, Labels }) => [Id, Labels?.['leasehold.box']])
-  await until(async () => !(await running()).includes(id), `the Engine lists ${container} as stopped`)
+  const hasStopped = async () => {
+    const { Id: id } = await readEngine(host, `/containers/${container}/json`)
+    return (await readEngine(host, '/containers/json')).every(({ Id, Labels }) => ![Id, Labels?.['leasehold.box']].includes(id))
+  }
+  // Podman answers 500 while a container's process is ending.
+  const notYet = (error) => (error.status === 500 ? false : Promise.reject(error))
+  await until(() => hasStopped().catch(notYet), `the Engine lists ${container} as stopped`)
 }
 
 export const dockerAt =
