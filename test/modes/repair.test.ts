@@ -174,6 +174,22 @@ const suite = (killedAfter) =>
       await expectVerifiedDeletion()
     })
 
+    it.runIf(killedAfter.includes('network')).each([
+      ['replaced', (box) => box.Labels['leasehold.network']],
+      ['kept', (box) => box.HostConfig.NetworkMode],
+    ])("is %s if its new network is not found at the start, by whether it has the old one's id", async (outcome, modeOf) => {
+      const { id, cloudID, cli, json, proxy, docker, sleepAndPrune } = await open()
+      await sleepAndPrune('network')
+      const asEarlierVersion = (box) => (box.Names?.includes(`/${cloudID}`) ? { ...box, HostConfig: { NetworkMode: modeOf(box) } } : box)
+      const start = new RegExp(`POST \\S+containers/${await docker('inspect', '--format', '{{.Id}}', cloudID)}/start`)
+      proxy.lies = [
+        { when: /GET \S+containers\/json/, status: 200, afterwards: true, body: (listed) => listed.map(asEarlierVersion) },
+        { when: start, status: 404, body: { message: 'could not find a network matching network mode' } },
+      ]
+      const { status } = await cli('run -- true')
+      expect([status, (await json('status .')).id === id]).toEqual(outcome === 'kept' ? [125, true] : [0, false])
+    })
+
     it("does not take a user's copy of its container for its own", async () => {
       const { cloudID, ok, docker, pass } = await open()
       await pass(40)

@@ -26,8 +26,8 @@ export interface ContainerPlan {
   network: string
   proxies: ProxyVariables
   services?: readonly (PlannedService & { image: Image })[]
-  /** For a container that replaces a removed one: the labels of the box's first volume, and the name of its current network. */
-  replacement?: { labels: Labels; network: string }
+  /** For a container that replaces a removed one: the labels of the box's first volume. */
+  replacement?: { labels: Labels }
 }
 
 /** A sync reads these. An image that was committed from a box has that box's values, which must not apply. */
@@ -115,8 +115,11 @@ export const containerBody = (plan: ContainerPlan): unknown => {
       ...homeVariables(request, config),
     ],
     Labels: labels,
+    // Engine 20.10 allows two networks of one name, so a create also gives the id.
+    ...(!replacement && { NetworkingConfig: { EndpointsConfig: { [partName(request)]: { NetworkID: network } } } }),
     HostConfig: {
-      NetworkMode: replacement?.network ?? network,
+      // With an id here, Engine 26 would never start the container on the network that a repair makes.
+      NetworkMode: partName(request),
       Mounts: [
         {
           Type: 'volume',

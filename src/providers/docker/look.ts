@@ -57,7 +57,7 @@ export const madeWith = (
   const networks = ['', 'bridge'].includes(mode) ? Object.keys(container.NetworkSettings?.Networks ?? {}) : [mode]
   for (const volume of volumesOf(container)) {
     const name = parsePartName(volume)
-    // An Engine may write a network's name where its id was given.
+    // The mode is the network's name, or its id in a box of an earlier version.
     const hasNetwork = networks.includes(network) || networks.includes(volume)
     if (name && agree(name, container.Labels) && (hasNetwork || known.includes(container.Id))) return name
   }

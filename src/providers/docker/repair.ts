@@ -133,8 +133,7 @@ const makeContainers = async ({ api, request, proxies, ...repair }: Repair, box:
   const config = { ...repair.config, folder: labels[note.folder] ?? repair.config.folder }
   let container = box.container?.Id ?? ''
   if (images.own !== null) {
-    const replacement = { labels, network: box.volumeName }
-    const plan = { request, config, proxies, replacement, image: images.own, services: images.services }
+    const plan = { request, config, proxies, replacement: { labels }, image: images.own, services: images.services }
     const body = containerBody({ ...plan, user: labels[note.user] ?? '', network: box.network })
     const query = { name: box.nativeId, ...(config.platform !== undefined && { platform: config.platform }) }
     container = (await api.post<{ Id: string }>('/containers/create', body, step(), query)).Id

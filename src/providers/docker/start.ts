@@ -9,7 +9,7 @@ import type { RelabelRequest, ResourceIdentity, StartOutcome, StartRequest, Stop
 import type { Api } from './api.ts'
 import { relabelBox } from './direct.ts'
 import { furnish } from './furnish.ts'
-import { type Box, labelsIn } from './look.ts'
+import { type Box, labelsIn, laterNetworkOf } from './look.ts'
 import { canGetContainers } from './origin.ts'
 import { createReader } from './reader.ts'
 import { recordedDataVolumes } from './services/plan.ts'
@@ -50,6 +50,10 @@ export const stoppedState = async (api: Api, { facts }: ResourceIdentity, signal
   return volumes.includes(null) ? 'lost' : 'stopped'
 }
 
+/** An earlier version made the container with its network's id, which Engine 26 still asks for after a repair. */
+const needsRemovedNetwork = (box: Box): boolean =>
+  laterNetworkOf(box) !== undefined && box.container?.HostConfig?.NetworkMode === box.network
+
 /**
  * @param origin `repair`: an interrupted call may have started the container without preparing it
  * @throws if a later try may succeed
@@ -78,7 +82,8 @@ export const startBox = async (
       await api.post(`/containers/${id}/start`, undefined, signal)
     } catch (error) {
       // 404: the container or its network is gone, which a direct box's next repair fixes.
-      if (cannotRun(error) || (isStatus(error, 404) && !request.direct)) return { refusal: error.message }
+      const isRepairable = request.direct !== undefined && !needsRemovedNetwork(box)
+      if (cannotRun(error) || (isStatus(error, 404) && !isRepairable)) return { refusal: error.message }
       throw error
     }
   }
