@@ -20,8 +20,10 @@ export const openWorld = async (mode, prepare) => {
   seedData(root, mode)
   const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort(), env })
   const user = boxAt(root, '', environment)
+  // In this process, a command's idle connections outlive it, and over SSH each would take one of sshd's ten sessions.
+  const { cli } = String(settings.host).startsWith('ssh:') ? user : user.inProcess
   const json = async (...words) => {
-    const { status, out, err } = await user.inProcess.cli([...words, '--json'])
+    const { status, out, err } = await cli([...words, '--json'])
     if (status !== 0) throw new Error(`${words.join(' ')}: ${err}`)
     return JSON.parse(out)
   }

@@ -56,5 +56,5 @@ export const boxAt = (root, id, env) => {
   }
 }
 
-/** For cases that the pod's suite already runs through the executable. */
+/** For shared cases, which the release tier also runs through the executable, in a pod. */
 export const inProcess = (box) => ({ ...box, ...box.inProcess })
