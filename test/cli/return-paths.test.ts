@@ -82,16 +82,28 @@ describe('earlier edits', () => {
     expect([(await fetch()).state, status()]).toEqual(['saved', ' M b\n'])
   })
 
-  it("are a conflict after a switch that could not list the earlier branch's files, until a sync can", async () => {
-    const find = `#!/bin/sh\n[ "$1" = ./data ] && [ -e ${root}/denied ] || exec /usr/bin/find "$@"\necho Permission denied >&2; exit 1`
-    writeFileSync(join(root, 'find'), find, { mode: 0o755 })
-    await run('mkdir data; touch data/made')
-    home('touch ../denied; git checkout -q other')
-    await run(':')
-    home('rm ../denied')
-    expect([(await fetch()).said, status()]).toEqual([expect.stringContaining('data/made may belong to main'), ''])
-    await run('echo own > b')
-    expect([(await fetch()).state, status()]).toEqual(['saved', ' M b\n'])
+  describe('after a switch that could not list a folder', () => {
+    beforeEach(async () => {
+      const deny = `case " $* " in *" ./data "*) [ ! -e ${root}/denied ] || { echo Permission denied >&2; exit 1; } ;; esac`
+      writeFileSync(join(root, 'find'), `#!/bin/sh\n${deny}\nexec /usr/bin/find "$@"`, { mode: 0o755 })
+      await run('mkdir data empty; touch data/made')
+      home('touch ../denied; git checkout -q other')
+      await run('touch new empty/new')
+      await run(':')
+      home('rm ../denied')
+    })
+
+    it("are a conflict with the cause, until a sync can list it and leaves out only that folder's files", async () => {
+      const { said } = await fetch()
+      expect([said, status()]).toEqual([expect.stringMatching(/: data\/made may belong to an earlier branch.*Permission denied/), ''])
+      await run('echo own > b')
+      expect([(await fetch()).state, status()]).toEqual(['saved', ' M b\n?? empty/\n?? new\n'])
+    })
+
+    it('return if that folder has no new file', async () => {
+      inBox('rm data/made')
+      expect([(await fetch()).state, status()]).toEqual(['saved', '?? empty/\n?? new\n'])
+    })
   })
 })
 

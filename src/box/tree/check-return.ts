@@ -1,5 +1,5 @@
 /** Checks a return against the record of its sync: the branch, and the base that was sent. */
-import { checkBase } from '../../model/repo/return-check.ts'
+import { checkBase, findDoubt } from '../../model/repo/return-check.ts'
 import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
 import { someOf } from '../transfer/report.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
@@ -48,13 +48,14 @@ export const checkReturn = async (facts: ReturnFacts, edited: string[]): Promise
       advice: 'Merge them by hand, or sync and repeat the command',
       archives: [...new Set(replacements.flatMap(({ archive }) => archive ?? []))],
     }
-  const { mixedWith } = facts.synced
-  if (mixedWith !== undefined && facts.edits === 'earlier')
-    return {
-      paths,
-      why: `a conflict: the edits to ${someOf(paths)} may belong to ${mixedWith}, which had a running command or an unreadable folder when another branch was synced`,
-      advice: 'Merge them by hand',
-    }
+  const doubt = facts.edits === 'earlier' ? findDoubt(facts.synced, paths) : null
+  if (doubt !== null) {
+    const why =
+      doubt.kind === 'command'
+        ? `the edits to ${someOf(paths)} may belong to ${doubt.branch}, which had a running command when another branch was synced`
+        : `${someOf(doubt.paths)} may belong to an earlier branch, whose files could not all be listed (${doubt.problem})`
+    return { paths, why: `a conflict: ${why}`, advice: 'Merge them by hand' }
+  }
   const branch = await findLeftBranch(facts)
   if (branch === undefined) return null
   return {

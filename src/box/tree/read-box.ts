@@ -69,6 +69,8 @@ export const readFiles = async (
 const mostRereads = 3
 const mostSplits = 40
 
+const halvesOf = (paths: string[]): string[][] => [paths.slice(0, paths.length >> 1), paths.slice(paths.length >> 1)]
+
 /** Like `readFiles`, but files that changed meanwhile are read again, apart from the others. Updates their signatures in `files`. */
 export const readLatest = async (
   session: SyncSession,
@@ -94,7 +96,7 @@ export const readLatest = async (
   const groups = [unread()]
   for (const group of groups) {
     if (group.length < 2 || groups.length > mostSplits) continue
-    for (const half of [group.slice(0, group.length >> 1), group.slice(group.length >> 1)]) {
+    for (const half of halvesOf(group)) {
       const signatures = half.map((path): [string, Signature] => [path, files.get(path) ?? ''])
       for (const [path, hash] of (await readFiles(session, signatures, onFile)).hashes) result.hashes.set(path, hash)
       if (half.some((path) => !result.hashes.has(path))) groups.push(half)
@@ -118,6 +120,19 @@ export const listFolders = async (
   return { found: new Map([...found].filter(([path]) => isReached(parentOf(path)))), problem }
 }
 
+/** Narrows the folders of a failed listing to those that fail. The root is `.`. If none fails again, it may have been any of them. */
+export const findUnlistable = async (session: SyncSession, folders: string[]): Promise<string[]> => {
+  const failing: string[][] = []
+  const groups = [folders]
+  for (const group of groups) {
+    const { problem } = await session.query('children', group)
+    if (problem === null) continue
+    if (group.length === 1 || groups.length > mostSplits) failing.push(group)
+    else groups.push(...halvesOf(group))
+  }
+  return (failing.length > 0 ? failing.flat() : folders).map((folder) => folder || '.')
+}
+
 export interface BoxTree {
   /** The known paths that exist, and the other files and links that a sync would send if they were in the checkout. */
   files: Map<string, Signature>
@@ -130,6 +145,8 @@ export interface BoxTree {
   repositories: string[]
   /** Why the listing is incomplete, so that a missing path may exist. */
   problem: string | null
+  /** The folders that were asked for together with one that could not be listed. */
+  incomplete: string[]
   /** The folders of the known paths were listed completely. */
   hasKnownFolders: boolean
 }
@@ -168,6 +185,7 @@ export const listTree = async (
     folders: new Set(),
     repositories: [],
     problem: null,
+    incomplete: [],
     hasKnownFolders: false,
   }
   const knownFolders = new Set([...foldersOf(known.keys())].filter((path) => !isInGitFolder(path)))
@@ -177,6 +195,7 @@ export const listTree = async (
   for (let next = ['', ...knownFolders]; next.length > 0;) {
     const { found, problem } = await listFolders(session, next)
     if (next[0] === '') result.hasKnownFolders = problem === null
+    if (problem !== null) result.incomplete = result.incomplete.concat(next)
     const unknown: [string, Signature][] = []
     for (const [path, signature] of found) {
       if (isFolder(signature)) result.folders.add(path)

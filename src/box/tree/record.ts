@@ -8,7 +8,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync } from 'n
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
-import type { Head, Replacement } from '../../model/repo/return-check.ts'
+import type { Head, Replacement, Unlisted } from '../../model/repo/return-check.ts'
 import type { SyncEvent } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
@@ -20,7 +20,7 @@ export interface SyncRecord {
   history: SyncEvent[]
   /** The branch that the box's edits belong to. Versions up to 0.5 did not record it. */
   head?: Head
-  /** The branch before a switch, if one of its commands was still running or its files could not be listed. Only a run can then tell its own edits apart. */
+  /** The branch before a switch, if one of its commands was still running. Only a run can then tell its own edits apart. */
   mixedWith?: string | undefined
   sent: Map<string, Sent>
   /** The box's edits that the latest syncs replaced. */
@@ -30,6 +30,8 @@ export interface SyncRecord {
   excludes: readonly string[]
   /** The unsent files that the box had when this checkout and branch took it over. Null if they are unknown. */
   foreign: [string, Signature][] | null
+  /** The folders that `foreign` lacks. */
+  unlisted?: Unlisted | undefined
   /** The unsent files that an install wrote, and the size of those that `cp` put there. */
   installedFiles: [string, Signature][]
   copiedFiles: [string, number][]

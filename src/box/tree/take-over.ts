@@ -1,9 +1,9 @@
 /** Records which checkout and branch the edits in a box belong to, for `--sync-back`. */
-import { decideForeignFiles, decideTakeOver, type Head } from '../../model/repo/return-check.ts'
+import { completeForeignFiles, decideForeignFiles, decideTakeOver, type ForeignFiles, type Head } from '../../model/repo/return-check.ts'
 import { othersSince } from '../../model/repo/sharing.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { relationTo } from './head.ts'
-import { listTree } from './read-box.ts'
+import { findUnlistable, listTree } from './read-box.ts'
 import type { Pairing, Turn } from './turn.ts'
 
 /**
@@ -14,25 +14,28 @@ export const takeOver = async ({ session, record, pairing }: Turn, tree: WorkTre
   const { history, others, own, isWatched } = await session.facts
   const scope = pairing.partial ? 'partial' : 'whole'
   const relation = record.head ? await relationTo(tree, record.head, head) : 'same'
-  const earlierBranch = record.mixedWith ?? record.head?.branch
   const { branch, mixedWith } = decideTakeOver(record, { scope, relation, runningCommands: own.length, isWatched })
   if (branch !== 'stays') record.head = head
   record.mixedWith = mixedWith
   if (others.length === 0 && pairing.isUnused && history.length === 0) {
     record.foreign = []
+    record.unlisted = undefined
     return null
   }
   const wasShared = record.foreign === null || othersSince(record, history) !== 'nothing'
   const whenIdle = wasShared ? 'earlier' : 'none'
-  const action = decideForeignFiles({ scope, branch, otherCheckouts: others.length > 0 ? 'running' : whenIdle })
+  const earlier: ForeignFiles = { foreign: record.foreign ?? [], unlisted: record.unlisted }
+  const action = decideForeignFiles({ scope, branch, otherCheckouts: others.length > 0 ? 'running' : whenIdle, unlisted: earlier.unlisted })
   if (action === 'keep') return null
   record.foreign = null
   if (action === 'unknown') return null
-  const { files, problem } = await listTree(session, tree, record.sent, 'skip')
+  const { files, problem, incomplete } = await listTree(session, tree, record.sent, 'skip')
   if (problem !== null && wasShared) return problem
-  // A folder that could not be listed may have files of the earlier branch.
-  if (problem !== null) record.mixedWith = earlierBranch
-  record.foreign = [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path))
+  const listed: ForeignFiles = {
+    foreign: [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path)),
+    unlisted: problem !== null && incomplete.length > 0 ? { folders: await findUnlistable(session, incomplete), problem } : undefined,
+  }
+  Object.assign(record, action === 'complete' ? completeForeignFiles(earlier, listed) : listed)
   return null
 }
 

@@ -1,7 +1,7 @@
 /** Decides whether a box's edits may return to the checkout as it is now. */
 import { isSameFile } from './compare.ts'
 import type { SyncEvent } from './sharing.ts'
-import type { Sent } from './sync.ts'
+import { isCovered, type Sent, type Signature } from './sync.ts'
 
 export interface Head {
   /** The branch's name, or the commit of a detached HEAD. */
@@ -60,14 +60,59 @@ export interface ForeignFileFacts {
   branch: TakeOver['branch']
   /** `running`: a command of another checkout may still write. `earlier`: one has synced, or the recorded list is missing. */
   otherCheckouts: 'none' | 'earlier' | 'running'
+  unlisted: Unlisted | undefined
 }
 
-/** What becomes of the recorded list of the box's files that belong to another checkout or branch. */
-export const decideForeignFiles = ({ scope, branch, otherCheckouts }: ForeignFileFacts): 'keep' | 'list' | 'unknown' => {
+/** The folders that could not be listed at a branch switch, and may have files of the earlier branch. */
+export interface Unlisted {
+  folders: string[]
+  problem: string
+}
+
+export interface ForeignFiles {
+  foreign: [string, Signature][]
+  unlisted: Unlisted | undefined
+}
+
+/** What becomes of the recorded list of the box's files that belong to another checkout or branch. `complete`: add the unlisted folders. */
+export const decideForeignFiles = ({
+  scope,
+  branch,
+  otherCheckouts,
+  unlisted,
+}: ForeignFileFacts): 'keep' | 'list' | 'complete' | 'unknown' => {
   if (otherCheckouts === 'running') return 'unknown'
   // Only a whole sync has saved the results of an unfinished --sync-back, which would otherwise count as foreign.
   if (otherCheckouts === 'earlier') return scope === 'whole' ? 'list' : 'unknown'
-  return branch === 'changes' ? 'list' : 'keep'
+  if (branch === 'changes') return 'list'
+  return scope === 'whole' && unlisted !== undefined ? 'complete' : 'keep'
+}
+
+const inFolders = (paths: readonly string[], unlisted: Unlisted | undefined): string[] => {
+  const folders = new Set(unlisted?.folders)
+  return paths.filter((path) => isCovered(path, folders))
+}
+
+/** Adds a later listing's files of the unlisted folders. Its other files were made after the switch. */
+export const completeForeignFiles = (earlier: ForeignFiles, later: ForeignFiles): ForeignFiles => {
+  const folders = new Set(earlier.unlisted?.folders)
+  const added = later.foreign.filter(([path]) => isCovered(path, folders))
+  const foreign = [...new Map([...added, ...earlier.foreign])]
+  const remaining = new Set([...inFolders([...folders], later.unlisted), ...inFolders(later.unlisted?.folders ?? [], earlier.unlisted)])
+  const unlisted = later.unlisted && remaining.size > 0 ? { ...later.unlisted, folders: [...remaining] } : undefined
+  return { foreign, unlisted }
+}
+
+export type Doubt = { kind: 'command'; branch: string } | { kind: 'unlisted'; paths: string[]; problem: string }
+
+/** Why the edits of earlier commands may belong to the branch before a switch. Null if they cannot. */
+export const findDoubt = (
+  { mixedWith, unlisted, sent }: { mixedWith?: string | undefined; unlisted?: Unlisted | undefined; sent: ReadonlyMap<string, Sent> },
+  edited: readonly string[],
+): Doubt | null => {
+  if (mixedWith !== undefined) return { kind: 'command', branch: mixedWith }
+  const paths = inFolders(edited, unlisted).filter((path) => !sent.has(path))
+  return unlisted && paths.length > 0 ? { kind: 'unlisted', paths, problem: unlisted.problem } : null
 }
 
 /** Edits in the box that one sync replaced. */
