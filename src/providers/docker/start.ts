@@ -1,10 +1,11 @@
 /** Starts a stopped box again. Its deadline is written first, so that it ends on time even if the caller dies. */
 import { runExec } from '../../lib/docker/exec.ts'
-import { cannotRun, isStatus } from '../../lib/docker/errors.ts'
+import { cannotRun, EngineError, isStatus } from '../../lib/docker/errors.ts'
 import { exportLines } from '../../lib/shell-variables.ts'
 import { guardFiles, labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels/index.ts'
 import { setupVariable, startSetup } from '../../model/provision/setup.ts'
+import { decideFailedStart, type FailedStart } from '../../model/provision/start.ts'
 import type { RelabelRequest, ResourceIdentity, StartOutcome, StartRequest, StoppedState } from '../contract.ts'
 import type { Api } from './api.ts'
 import { relabelBox } from './direct.ts'
@@ -50,9 +51,14 @@ export const stoppedState = async (api: Api, { facts }: ResourceIdentity, signal
   return volumes.includes(null) ? 'lost' : 'stopped'
 }
 
-/** An earlier version made the container with its network's id, which Engine 26 still asks for after a repair. */
-const needsRemovedNetwork = (box: Box): boolean =>
-  laterNetworkOf(box) !== undefined && box.container?.HostConfig?.NetworkMode === box.network
+const failedStartOf = (error: unknown, box: Box, { direct }: StartRequest): FailedStart => {
+  const otherCause = isStatus(error, 404) ? 'missing' : 'other'
+  return {
+    cause: cannotRun(error) ? 'program' : otherCause,
+    mode: direct === undefined ? 'coordinated' : 'direct',
+    needsRemovedNetwork: laterNetworkOf(box) !== undefined && box.container?.HostConfig?.NetworkMode === box.network,
+  }
+}
 
 /**
  * @param origin `repair`: an interrupted call may have started the container without preparing it
@@ -81,9 +87,8 @@ export const startBox = async (
     try {
       await api.post(`/containers/${id}/start`, undefined, signal)
     } catch (error) {
-      // 404: the container or its network is gone, which a direct box's next repair fixes.
-      const isRepairable = request.direct !== undefined && !needsRemovedNetwork(box)
-      if (cannotRun(error) || (isStatus(error, 404) && !isRepairable)) return { refusal: error.message }
+      if (error instanceof EngineError && decideFailedStart(failedStartOf(error, box, request)) === 'refuse')
+        return { refusal: error.message }
       throw error
     }
   }
