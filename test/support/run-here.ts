@@ -2,23 +2,7 @@
 import { PassThrough, Readable } from 'node:stream'
 import { runCli } from '../../src/cli/main.ts'
 
-/** @param folder the one that it is called from */
-export const runHere = async (data: string, folder: string, words: readonly string[], variables = {}) => {
-  const said = { out: '', err: '' }
-  const status = await runCli(words, {
-    out: (text) => void (said.out += text),
-    err: (text) => void (said.err += text),
-    environment: { LEASEHOLD_DATA: data, PATH: process.env['PATH'], ...variables },
-    folder,
-    home: data,
-    colours: false,
-    now: Date.now,
-    door: () => import('../../src/providers/process/enter.ts'),
-  })
-  return { status, ...said }
-}
-
-/** Like `runHere`, with the output of a command in a box of any provider. `io` has at least `environment`, `folder` and `home`. */
+/** Also collects the output of a command in a box of any provider. `io` has at least `environment`, `folder` and `home`. */
 export const runWithStreams = async (words: readonly string[], io, input = '') => {
   const said = { out: '', err: '' }
   const [out, err] = ['out', 'err'].map((name) => (text) => {
@@ -29,3 +13,14 @@ export const runWithStreams = async (words: readonly string[], io, input = '') =
   const status = await runCli(words, { out, err, stdio, now: Date.now, ...io })
   return { status, ...said }
 }
+
+/** For the `process` provider, whose commands keep this process's streams. @param folder the one that it is called from */
+export const runHere = (data: string, folder: string, words: readonly string[], variables = {}) =>
+  runWithStreams(words, {
+    environment: { LEASEHOLD_DATA: data, PATH: process.env['PATH'], ...variables },
+    folder,
+    home: data,
+    colours: false,
+    stdio: undefined,
+    door: () => import('../../src/providers/process/enter.ts'),
+  })

@@ -19,8 +19,16 @@ export const untilStopped = async (host, container) => {
     return (await readEngine(host, '/containers/json')).every(({ Id, Labels }) => ![Id, Labels?.['leasehold.box']].includes(id))
   }
   // Podman answers 500 while a container's process is ending.
-  const notYet = (error) => (error.status === 500 ? false : Promise.reject(error))
-  await until(() => hasStopped().catch(notYet), `the Engine lists ${container} as stopped`)
+  let lastError
+  const notYet = (error) => {
+    if (error.status !== 500) throw error
+    lastError = error
+    return false
+  }
+  await until(() => hasStopped().catch(notYet), `the Engine lists ${container} as stopped`).catch((error) => {
+    error.cause ??= lastError
+    throw error
+  })
 }
 
 export const dockerAt =
