@@ -20,7 +20,12 @@ withDocker('unsaved results', () =>
         status: 125,
         err: expect.stringContaining(`${id} may have edits`),
       })
-      await ok('stop --reuse other')
+      await (await begin('--reuse other --sync-back')).kill()
+      const other = claims.ids().find((one) => one !== id)
+      await ok(`run --id ${other} --reclaim -- true`, 'b')
+      expect(await cli('stop --reuse other', 'b')).toMatchObject({ status: 2, err: expect.stringMatching(/--sync-back in \S+\/a /) })
+      await ok(`cp ${other}:. all`, 'b')
+      await ok('stop --reuse other', 'b')
       expect((await ok('run --sync-back')).err).not.toContain('may have edits')
       expect([home('cat new'), unsaved()]).toEqual(['made\n', []])
 
