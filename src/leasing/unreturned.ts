@@ -18,8 +18,10 @@ const isStillUsable = ({ claims }: Holder, { id, createdAt, expiresAt, ttlSecond
   return read.kind === 'claim' && isInGrace(read.claim, { expiresAt: Date.parse(expiresAt), ttlEndsAt }, Date.now())
 }
 
-/** After the expiry a copy can still read the box, but only a work tree's box can run a command again. */
+/** After the expiry a copy can still read a direct box, but only a work tree's box can run a command again. */
 export const fetchAdvice = (holder: Holder, lease: LeaseView): string => {
+  if (!holder.direct && isOverdue(holder, lease))
+    return `It has expired; if a hold keeps its box, first run "leasehold stop ${lease.id} --retain". ${retryAdvice(lease.id)}`
   if (!isOverdue(holder, lease) || !keepsFiles(lease) || isStillUsable(holder, lease)) return retryAdvice(lease.id)
   const copy = `its files, but not its deletions, with "leasehold cp ${lease.id}:. ."`
   return lease.expired?.wakes

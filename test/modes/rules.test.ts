@@ -103,6 +103,17 @@ withEachEngine('both modes', () =>
       expect((await ok('warmup --reuse one')).err).toContain(mode === 'direct' ? 'may have edits' : 'edits were deleted with its box')
     })
 
+    it.runIf(tier === 'release' && mode !== 'direct')('says how to fetch the edits of a held box that has expired', async () => {
+      const { root, image, begin, ok, pass } = await openCheckout()
+      await (await begin(`--slug held --image ${image} --sync-back`)).kill()
+      await ok('run --id held -- echo edited > code')
+      await ok('hold add held --reason test')
+      await pass(24 * 60)
+      const { err } = await ok('warmup --reuse two')
+      for (const [, line] of err.matchAll(/"leasehold ([^"]+--(?:retain|sync-back))"/g)) await ok(line)
+      expect(readFileSync(join(root, 'a/code'), 'utf8')).toBe('edited\n')
+    })
+
     it.runIf(tier === 'release').each([
       ['an undo', 'sent\n', 'run --reuse dev --sync-back', 'edited\n'],
       ['a merge', 'merged\n', 'run --id dev --no-sync-back --sync -- grep merged code', 'merged\n'],
