@@ -130,6 +130,26 @@ describe("the library's return", () => {
     await opened.sync()
     expect(await opened.syncBack()).toMatchObject({ written: ['new'], conflicts: [] })
   })
+
+  it('is a conflict if another branch was synced meanwhile', async () => {
+    const opened = library()
+    await opened.sync()
+    home('git checkout -q other')
+    await run('touch migration')
+    home('git checkout -q main')
+    await run(':')
+    const { conflicts, savedTo } = await opened.syncBack()
+    expect([conflicts, filesIn(savedTo)['changed/migration'], status()]).toEqual([['migration'], '', ''])
+  })
+
+  it('undoes an edit that another fetch has returned', async () => {
+    const opened = library()
+    await opened.sync()
+    inBox('echo debug > a; touch trace')
+    await fetch()
+    inBox('echo a > a; rm trace')
+    expect([await opened.syncBack(), status()]).toMatchObject([{ written: ['a'], deleted: ['trace'] }, ''])
+  })
 })
 
 describe('the first sync after an unfinished --sync-back', () => {
@@ -143,6 +163,24 @@ describe('the first sync after an unfinished --sync-back', () => {
       expect([status(), unsaved(), inBox('cat new')]).toEqual(['', [], 'made\n'])
     },
   )
+
+  it.each([
+    ['excludes', ':', ['docs']],
+    ['ignores', 'echo docs/ >> .gitignore', []],
+  ])('copies the new files that only this sync %s, and none that were ignored before', async (_, change, excludes) => {
+    home('echo local >> .git/info/exclude')
+    await back('mkdir docs deps; touch docs/x docs/deps deps/y local', { during: () => interrupted })
+    home(change)
+    const next = await run(':', { sync: { excludes } })
+    expect([copyIn(next), unsaved()]).toEqual([{ 'changed/docs/x': '', 'deleted.txt': '' }, []])
+  })
+
+  it('leaves a later fetch the files that it excludes and could not copy', async () => {
+    await back('mkdir docs; seq 999 > docs/large; touch private', { during: () => interrupted, sync: { excludes: ['private'] } })
+    await run(':', { sync: { excludes: ['private', 'docs'], limitBytes: 1000 } })
+    await fetch()
+    expect([status(), unsaved()]).toEqual(['?? docs/\n', []])
+  })
 
   it('keeps the entry for the files without a copy, until a later sync has copied them', async () => {
     await back('seq 999 | tee a src/large; touch small', { during: () => interrupted })

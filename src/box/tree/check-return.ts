@@ -57,10 +57,16 @@ export const checkReturn = async (facts: ReturnFacts, edited: string[]): Promise
     return { paths, why: `a conflict: ${why}`, advice: 'Merge them by hand' }
   }
   const branch = await findLeftBranch(facts)
-  if (branch === undefined) return null
+  if (branch !== undefined)
+    return {
+      paths,
+      why: `a conflict: the edits to ${someOf(paths)} were made on ${branch}, which is no longer checked out`,
+      advice: 'Switch back first',
+    }
+  if (base.kind === 'current') return null
   return {
     paths,
-    why: `a conflict: the edits to ${someOf(paths)} were made on ${branch}, which is no longer checked out`,
-    advice: 'Switch back first',
+    why: `a conflict: another branch was synced meanwhile, so the edits to ${someOf(paths)} may belong to it`,
+    advice: 'Merge them by hand',
   }
 }

@@ -1,10 +1,13 @@
 /** Asks git which paths are ignored. A folder's path ends in a slash, because it may not exist here. */
-import { existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { parentOf } from '../../model/repo/sync.ts'
+import type { IgnoreRules } from '../../model/repo/unsaved.ts'
 import type { Environment } from '../context.ts'
 import { gitIn, withoutRepository } from '../transfer/git.ts'
+import type { WorkTree } from '../transfer/work-tree.ts'
 
 /** With `./`, git does not take a leading colon for a pathspec's magic. */
 const checkIgnore = async (
@@ -85,4 +88,32 @@ export const ignoredInBox = async (
     ignored.push(await ignoredBy(new Map(own), environment, inside))
   }
   return ignored.flat()
+}
+
+export const ignoreRulesOf = ({ root, files, excludes }: WorkTree): IgnoreRules => {
+  const paths = [...files.keys()].filter((path) => path === '.gitignore' || path.endsWith('/.gitignore'))
+  const regular = paths.filter((path) => lstatSync(join(root, path), { throwIfNoEntry: false })?.isFile())
+  return { excludes, files: regular.map((path) => [path, readFileSync(join(root, path), 'utf8')]) }
+}
+
+const matchedBy = async (
+  { root, environment }: WorkTree,
+  { excludes, files }: IgnoreRules,
+  paths: readonly string[],
+): Promise<string[]> => {
+  const matches = await Promise.all([excludedBy(excludes, environment, paths), ignoredInBox(root, new Map(files), environment, paths)])
+  return matches.flat()
+}
+
+/** Those of the paths that the tree's rules ignore, and one of the earlier rules did not. */
+export const newlyIgnored = async (tree: WorkTree, earlier: readonly IgnoreRules[], paths: readonly string[]): Promise<string[]> => {
+  if (earlier.length === 0 || paths.length === 0) return []
+  const current = ignoreRulesOf(tree)
+  const found: string[][] = []
+  for (const rules of earlier.filter((one) => !isDeepStrictEqual(one, current))) {
+    const wereIgnored = new Set(await matchedBy(tree, rules, paths))
+    const areIgnored = await matchedBy(tree, current, paths)
+    found.push(areIgnored.filter((path) => !wereIgnored.has(path)))
+  }
+  return found.flat()
 }

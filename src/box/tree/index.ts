@@ -141,7 +141,7 @@ const hasCoarseTimes = ({ sent }: SyncRecord): boolean => [...sent.values()].eve
 const returningOf = async (
   context: BoxContext,
   connection: Connection,
-  { session, record, returning }: Synced,
+  { session, tree, record, returning }: Synced,
   options: TreeOptions,
 ): Promise<Tree['returning']> => {
   if (!returning) return undefined
@@ -151,7 +151,7 @@ const returningOf = async (
   const before = { files: [...returning.baseline.earlier], problem: returning.baseline.problem }
   return {
     by: { kind: 'run', synced: record, baseline, hadCompany: () => own.length > 0 || hasPlainRun() },
-    entry: { ...newEdits(pairingOf(context, connection), repositoryRoot(context.folder)), before },
+    entry: { ...newEdits(pairingOf(context, connection), tree), before },
   }
 }
 

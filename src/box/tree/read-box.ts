@@ -12,12 +12,13 @@ import {
   type Signature,
   sizeOf,
 } from '../../model/repo/sync.ts'
+import type { IgnoreRules } from '../../model/repo/unsaved.ts'
 import { hashContent } from '../transfer/archive.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import type { LocalFile } from '../transfer/local-file.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isOwnPath, parseStat } from './box-list.ts'
-import { excludedBy, ignoredIn, ignoredInBox } from './ignore.ts'
+import { excludedBy, ignoredIn, ignoredInBox, newlyIgnored } from './ignore.ts'
 import type { SyncSession } from './session.ts'
 
 const batchBytes = 16e6
@@ -165,17 +166,23 @@ const ignoreFilesIfEdited = (found: ReadonlyMap<string, Signature>, known: Known
   return files.some(isEdited) ? files : []
 }
 
+interface ListOptions {
+  /** `skip` before a sync, which replaces them. */
+  editedIgnoreFiles?: 'apply' | 'skip'
+  /** The listing includes what one of these did not ignore. */
+  earlierRules?: readonly IgnoreRules[]
+}
+
 /**
  * Lists the folders of the known paths, and descends only into new folders that are not ignored. The box's new and edited ignore files
  * can only exclude more, and never a known path.
  * @param known the sent files, or the local ones, with which no ignore file counts as edited
- * @param editedIgnoreFiles `skip` before a sync, which replaces them
  */
 export const listTree = async (
   session: SyncSession,
   tree: WorkTree,
   known: Known,
-  editedIgnoreFiles: 'apply' | 'skip' = 'apply',
+  { editedIgnoreFiles = 'apply', earlierRules = [] }: ListOptions = {},
 ): Promise<BoxTree> => {
   const { root, environment, excludes, absent } = tree
   const result: BoxTree = {
@@ -209,12 +216,13 @@ export const listTree = async (
     const read = await readFiles(session, ignoreFiles, (path, content) => boxIgnoreFiles.set(path, content.toString()))
     result.problem ??= problem ?? read.problem
     const names = unknown.map(([path, signature]) => (isFolder(signature) ? `${path}/` : path))
-    const matches = await Promise.all([
+    const [byBox, ...byTree] = await Promise.all([
+      ignoredInBox(root, boxIgnoreFiles, environment, names),
       ignoredIn(root, environment, names),
       excludedBy(excludes, environment, names),
-      ignoredInBox(root, boxIgnoreFiles, environment, names),
     ])
-    for (const name of matches.flat()) result.ignored.add(name.replace(/\/$/, ''))
+    const stillListed = new Set(await newlyIgnored(tree, earlierRules, byTree.flat()))
+    for (const name of [...byBox, ...byTree.flat().filter((one) => !stillListed.has(one))]) result.ignored.add(name.replace(/\/$/, ''))
     const wanted = unknown.filter(([path]) => !result.ignored.has(path))
     for (const [path, signature] of wanted) {
       if ((isRegular(signature) || isLink(signature)) && !isCovered(path, spared)) result.files.set(path, signature)

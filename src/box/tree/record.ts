@@ -22,6 +22,8 @@ export interface SyncRecord {
   head?: Head
   /** The branch before a switch, if one of its commands was still running. Only a run can then tell its own edits apart. */
   mixedWith?: string | undefined
+  /** How often a sync has given the box's edits to another branch. */
+  switches?: number
   sent: Map<string, Sent>
   /** The box's edits that the latest syncs replaced. */
   replacements: Replacement[]

@@ -30,7 +30,7 @@ interface Created {
 const findCreated = async ({ session, record }: Turn, tree: WorkTree, unfinished: readonly UnsavedEdits[]): Promise<Created> => {
   if (unfinished.length === 0) return { files: new Map(), repositories: [], problem: null }
   const isRunning = (await session.facts).commands.some(({ kind }) => kind === 'returning')
-  const box = await listTree(session, tree, record.sent)
+  const box = await listTree(session, tree, record.sent, { earlierRules: unfinished.flatMap(({ rules }) => rules ?? []) })
   const archives = new Map<string, Signature | null>()
   await session.list(unfinished.flatMap(({ paths = [] }) => paths).filter(isOwnPath), new Map(), archives)
   const installed = new Map(record.installedFiles)

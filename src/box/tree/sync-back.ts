@@ -1,9 +1,10 @@
 /** The one way home for a box's edits: checks them against the sync's record, saves the box's commits, and returns its files. */
 import { messageOf } from '../../client/errors.ts'
+import { checkBase } from '../../model/repo/return-check.ts'
 import type { Baseline } from '../../model/repo/returning.ts'
 import { editsBelongTo } from '../../model/repo/sharing.ts'
 import type { Sent } from '../../model/repo/sync.ts'
-import { afterFetch } from '../../model/repo/unsaved.ts'
+import { afterFetch, excludesForFetch } from '../../model/repo/unsaved.ts'
 import type { Shell } from '../script.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { checkAbandoned, findAbandoned, killAdvice } from './abandoned.ts'
@@ -92,9 +93,12 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const { session, record, pairing } = turn
   const { by } = options
   const run = by.kind === 'run' ? by : undefined
-  const synced = (by.kind === 'before-run' ? undefined : by.synced) ?? record
-  const [tree, facts] = await Promise.all([options.readTree(synced.excludes), session.facts])
-  const owner = editsBelongTo(synced, facts.history, options.wasAlone === true)
+  const own = (by.kind === 'before-run' ? undefined : by.synced) ?? record
+  // The library has no lock since its sync, so another fetch may have advanced the stored record.
+  const synced = !run && checkBase(own, record).kind === 'current' ? record : own
+  const earlier = run ? [] : (await abandonedEdits(pairing)).map(({ result }) => result)
+  const [tree, facts] = await Promise.all([options.readTree(excludesForFetch(own.excludes, earlier)), session.facts])
+  const owner = editsBelongTo(own, facts.history, options.wasAlone === true)
   if (owner !== 'caller') {
     await session.endTurn('end')
     return { refusal: refusals[owner] }
@@ -102,7 +106,7 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   if (by.kind === 'before-run') await checkAbandoned(turn, by.run)
   const isStillRunning = by.kind === 'fetch' && (await warnOfRunning(turn))
   // Without an entry, nothing would protect the edits after a conflict or a crash.
-  if (!run) pairing.unsaved.add(newEdits(pairing, tree.root))
+  if (!run) pairing.unsaved.add(newEdits(pairing, tree))
   const entries = run ? [] : await abandonedEdits(pairing)
   const unfinished = entries.map(({ result }) => result)
   const copy = unfinished.find(({ base }) => base !== undefined)?.base
@@ -113,7 +117,7 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const checked: ReturnFacts = { tree, synced, stored: record, edits: run ? 'run' : 'earlier', unfinished }
   const { rows, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })
   warnings.push(...returned.warnings, ...(await recordReturn(turn, listed, rows)))
-  applyChanges(synced.sent, rows)
+  applyChanges(own.sent, rows)
 
   const state = isStillRunning ? 'unfinished' : returned.state
   for (const entry of entries)

@@ -122,7 +122,8 @@ const applySteps = async (
   archive: Pick<Update, 'save' | 'discard'>,
 ): Promise<string[] | null> => {
   const { session, record, pairing, run } = turn
-  const settingsOf = (one: SyncRecord): string => JSON.stringify([one.head, one.mixedWith, one.foreign, one.unlisted, one.excludes])
+  const settingsOf = (one: SyncRecord): string =>
+    JSON.stringify([one.head, one.switches, one.mixedWith, one.foreign, one.unlisted, one.excludes])
   const before = settingsOf(record)
   const problem = await takeOver(turn, tree, head)
   if (problem !== null && run?.kind === 'returning')

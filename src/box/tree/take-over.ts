@@ -16,6 +16,7 @@ export const takeOver = async ({ session, record, pairing }: Turn, tree: WorkTre
   const relation = record.head ? await relationTo(tree, record.head, head) : 'same'
   const { branch, mixedWith } = decideTakeOver(record, { scope, relation, runningCommands: own.length, isWatched })
   if (branch !== 'stays') record.head = head
+  if (branch === 'changes') record.switches = (record.switches ?? 0) + 1
   record.mixedWith = mixedWith
   if (others.length === 0 && pairing.isUnused && history.length === 0) {
     record.foreign = []
@@ -29,7 +30,7 @@ export const takeOver = async ({ session, record, pairing }: Turn, tree: WorkTre
   if (action === 'keep') return null
   record.foreign = null
   if (action === 'unknown') return null
-  const { files, problem, incomplete } = await listTree(session, tree, record.sent, 'skip')
+  const { files, problem, incomplete } = await listTree(session, tree, record.sent, { editedIgnoreFiles: 'skip' })
   if (problem !== null && wasShared) return problem
   const listed: ForeignFiles = {
     foreign: [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path)),

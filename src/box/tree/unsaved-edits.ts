@@ -2,7 +2,9 @@
 import { coveringPaths } from '../../model/repo/returning.ts'
 import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
 import type { Entry, UnsavedRecord } from '../../store/unsaved.ts'
+import type { WorkTree } from '../transfer/work-tree.ts'
 import { copyCommand, newCopyFolder } from './copy-advice.ts'
+import { ignoreRulesOf } from './ignore.ts'
 
 export interface CheckoutEdits {
   unsaved: UnsavedRecord
@@ -10,11 +12,12 @@ export interface CheckoutEdits {
   checkout: string
 }
 
-export const newEdits = ({ checkout }: CheckoutEdits, root: string): UnsavedEdits => ({
+export const newEdits = ({ checkout }: CheckoutEdits, tree: WorkTree): UnsavedEdits => ({
   kind: 'edits',
   checkout,
-  root,
+  root: tree.root,
   state: 'unfinished',
+  rules: ignoreRulesOf(tree),
 })
 
 export const isEditsEntry = (entry: Entry): entry is Entry<UnsavedEdits> => entry.result.kind === 'edits'

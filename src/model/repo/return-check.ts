@@ -135,21 +135,23 @@ interface Base {
   history: readonly SyncEvent[]
   sent: ReadonlyMap<string, Sent>
   replacements: readonly Replacement[]
+  switches?: number
 }
 
-export type BaseState = { kind: 'current' } | { kind: 'replaced'; replacements: Replacement[] }
+export type BaseState = { kind: 'current' | 'switched' } | { kind: 'replaced'; replacements: Replacement[] }
 
 const hasOtherFiles = (a: Base, b: Base): boolean =>
   [...a.sent].some(([path, { hash }]) => !path.startsWith('.git/') && !isSameFile(hash, b.sent.get(path)?.hash ?? null))
 
 /**
- * Whether a later sync of the same checkout has replaced the files that a caller synced, or its edits. A return also changes the stored
- * record, and so does a sync of `.git` alone; neither counts.
+ * Whether a later sync of the same checkout has replaced the files that a caller synced or its edits, or was of another branch.
+ * A return also changes the stored record, and so does a sync of `.git` alone; neither counts.
  */
 export const checkBase = (own: Base, stored: Base): BaseState => {
   const replacements = stored.replacements.filter(({ id }) => !own.replacements.some((one) => one.id === id))
   const isLaterSync = ({ id, checkout, changedFiles }: SyncEvent): boolean =>
     changedFiles && checkout === own.checkout && !own.history.some((one) => one.id === id)
   const wereFilesSent = stored.history.some(isLaterSync) && (hasOtherFiles(own, stored) || hasOtherFiles(stored, own))
-  return wereFilesSent || replacements.length > 0 ? { kind: 'replaced', replacements } : { kind: 'current' }
+  if (wereFilesSent || replacements.length > 0) return { kind: 'replaced', replacements }
+  return { kind: own.switches === stored.switches ? 'current' : 'switched' }
 }

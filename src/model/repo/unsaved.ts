@@ -5,6 +5,12 @@ import type { Signature } from './sync.ts'
 /** The box's working folder, as a path. */
 export const wholeTree = '.'
 
+/** The patterns of `--exclude`, and the path and content of each `.gitignore`. */
+export interface IgnoreRules {
+  excludes: readonly string[]
+  files: [string, string][]
+}
+
 export interface UnsavedEdits {
   kind: 'edits'
   /** The name of the checkout's folder among the lease's private files. */
@@ -19,6 +25,8 @@ export interface UnsavedEdits {
   paths?: string[] | undefined
   /** The unsent files that the box had before the command, and why a folder of them could not be listed. */
   before?: { files: [string, Signature][]; problem: string | null } | undefined
+  /** The rules that decided which new files are results. Versions up to 0.5 did not record them. */
+  rules?: IgnoreRules | undefined
   /** The sync record of a run of version 0.4, which let a parallel sync advance the checkout's own. */
   base?: unknown
 }
@@ -70,6 +78,10 @@ export const afterFetch = (
 /** What a sync leaves unsaved; null if nothing. @param paths those of which it has saved no copy */
 export const afterSync = (edits: UnsavedEdits, paths: string[]): UnsavedEdits | null =>
   edits.state === 'conflict' || paths.length === 0 ? null : { ...edits, state: 'reported', paths, base: undefined, branch: undefined }
+
+/** The last sync's patterns, without those that would hide results of an earlier command. */
+export const excludesForFetch = (synced: readonly string[], unfinished: readonly UnsavedEdits[]): string[] =>
+  synced.filter((pattern) => pattern.startsWith('!') || unfinished.every(({ rules }) => rules?.excludes.includes(pattern) ?? true))
 
 /** Those of the box's unsent files that may be unsaved results of these commands. */
 export const mayHaveCreated = (unfinished: readonly UnsavedEdits[], files: ReadonlyMap<string, Signature>): Map<string, Signature> => {
