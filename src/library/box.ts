@@ -8,8 +8,10 @@ import { watchReplacements } from '../box/tree/replacements.ts'
 import { openTunnel } from '../box/tunnel/index.ts'
 import { type LeaseHandle, leaveIdle } from '../leasing/handle.ts'
 import type { ReleaseOptions } from '../leasing/release.ts'
+import { fetchAdvice, unsavedWarning } from '../leasing/unreturned.ts'
 import type { UseOptions } from '../leasing/use.ts'
 import { unlessAborted } from '../lib/deadline.ts'
+import { listStays, stayFor } from '../model/lease/stay.ts'
 import type { Box } from './api.ts'
 import { checkKeys, checkNumber, checkSeconds } from './checks.ts'
 import { exec, spawn } from './commands.ts'
@@ -25,7 +27,9 @@ export interface Opening extends Pick<Use, 'io' | 'variables'>, Pick<UseOptions,
 
 /** @returns whether the deletion is verified */
 export const deleteBox = async (handle: LeaseHandle, options: Pick<ReleaseOptions, 'ifInUse' | 'signal'>): Promise<boolean> => {
+  const unsaved = unsavedWarning(handle.holder, handle.lease)
   const outcome = await handle.release({ ...options, box: 'delete', wait: 'always' })
+  if (unsaved !== null && outcome.code !== 'in_use') handle.holder.reporter.warn(unsaved)
   if (outcome.code === 'deleted' || outcome.code === 'handed_over') return outcome.code === 'deleted'
   const { id, cleanup } = outcome.lease
   const why = cleanup.error ?? cleanup.heldBy ?? 'the wait ended first'
@@ -59,6 +63,7 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     variables: opening.variables,
     replacements: watchReplacements(inUse.connection, inUse.ended),
     calls: 0,
+    hasUnreturned: false,
     call(signal, code, work) {
       use.calls += 1
       return inUse.call(signal, work).catch((error: unknown) => {
@@ -144,7 +149,16 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
       await unlessAborted(detaching, options.signal)
     },
     async [Symbol.asyncDispose]() {
-      if (closed === null) await (handle.isOwn ? release({ ifInUse: 'leave' }) : box.detach())
+      if (closed !== null) return
+      if (!handle.isOwn) return box.detach()
+      if (stayFor('run_end', listStays({ hasUnreturned: use.hasUnreturned })) === null) {
+        await release({ ifInUse: 'leave' })
+        return
+      }
+      use.context.reporter.warn(
+        `lease ${lease.id} was not released, because syncBack did not finish. ${fetchAdvice(handle.holder, handle.lease)}`,
+      )
+      await box.detach()
     },
   }
   return box

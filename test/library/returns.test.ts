@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { openBox } from '../../src/library/index.ts'
+import { attachBox, openBox } from '../../src/library/index.ts'
 import { sh } from '../cli/boxes/checkout.ts'
 import { executable } from '../support/coordinator.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
@@ -100,6 +100,23 @@ const anywhere = {
 }
 
 const onDockerOnly = {
+  async 'await using leaves a box whose syncBack failed, and release() warns of its edits'({ options, write, json }) {
+    write({ '.leasehold.yml': 'syncLimit: 1KB' })
+    const warnings = []
+    const onWarning = (warning) => warnings.push(String(warning))
+    const useBox = async (script) => {
+      const box = await openBox({ ...options, onWarning })
+      await box.sync()
+      await box.exec(['sh', '-ec', script])
+      await box.syncBack().catch(() => {})
+      await box[Symbol.asyncDispose]()
+      return box.id
+    }
+    const [saved, failed] = [await useBox('touch small'), await useBox('seq 999 > large')]
+    expect([(await json('status', saved)).state, (await json('status', failed)).state]).toEqual(['released', 'active'])
+    await (await attachBox(failed, { ...options, onWarning })).release()
+    expect(warnings).toEqual([expect.stringContaining('syncBack did not finish'), expect.stringContaining('has unsaved results')])
+  },
   async 'a quiet --sync-back names the files that only the box has, except those of cp'({ run, home, follow, cli, root }) {
     await run('--sync', 'mkdir -p snapshots/deep; touch snapshots/deep/one "snapshots/t w o" top')
     sh(root, 'echo data > input')
