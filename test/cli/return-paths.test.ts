@@ -8,7 +8,7 @@ import { filesIn, sh } from './boxes/checkout.ts'
 import { localBox } from './boxes/local.ts'
 import { interrupted, runnerAt, standInLease } from './boxes/runner.ts'
 
-let root, remove, box, lease, run, back, fetch, leave, library, unsaved
+let root, remove, box, lease, run, back, fetch, leave, library, unsaved, addUnsaved
 const home = (script) => sh(join(root, 'home'), script)
 const inBox = (script) => sh(join(root, 'there'), script)
 const status = () => home('git status --short --ignored')
@@ -26,7 +26,7 @@ beforeEach(() => {
     git checkout -qb other; git commit -qm two --allow-empty; git checkout -q main`)
   lease = standInLease()
   box = localBox(join(root, 'there'), { PATH: `${root}:${process.env.PATH}`, HOME: root })
-  ;({ run, back, fetch, leave, library, unsaved } = runnerAt(join(root, 'home'), lease, box))
+  ;({ run, back, fetch, leave, library, unsaved, addUnsaved } = runnerAt(join(root, 'home'), lease, box))
 })
 afterEach(() => remove())
 
@@ -175,6 +175,18 @@ describe('the first sync after an unfinished --sync-back', () => {
     expect([copyIn(next), unsaved()]).toEqual([{ 'changed/docs/x': '', 'deleted.txt': '' }, []])
   })
 
+  it('copies the files that the command made after it stopped ignoring them', async () => {
+    await back(': > .gitignore; mkdir deps; touch deps/x', { during: () => interrupted })
+    expect(copyIn(await run(':'))).toEqual({ 'changed/.gitignore': '', 'changed/deps/x': '', 'deleted.txt': '' })
+  })
+
+  it('names a file that is too large and ignored by now, and ends the entry', async () => {
+    await back('seq 999 > large', { during: () => interrupted })
+    home('echo large >> .gitignore')
+    const { said } = await run(':', { sync: { limitBytes: 1000 } })
+    expect([said, unsaved()]).toEqual([expect.stringContaining('No copy was saved of large'), []])
+  })
+
   it('leaves a later fetch the files that it excludes and could not copy', async () => {
     await back('mkdir docs; seq 999 > docs/large; touch private', { during: () => interrupted, sync: { excludes: ['private'] } })
     await run(':', { sync: { excludes: ['private', 'docs'], limitBytes: 1000 } })
@@ -205,6 +217,12 @@ describe('the first sync after an unfinished --sync-back', () => {
     writeFileSync(join(root, 'find'), `#!/bin/sh\n${script}\nPATH=\${PATH#*:}\nexec find "$@"`, { mode: 0o755 })
     expect([(await run(':')).said, unsaved()]).toMatchObject([expect.stringContaining('Permission denied'), [{ paths: ['.'] }]])
   })
+})
+
+it('copies the edited files of a failed download before a sync replaces them', async () => {
+  await run('echo result | tee a b src/c')
+  addUnsaved({ kind: 'download', paths: ['./a', 's*/'] })
+  expect(copyIn(await run(':'))).toEqual({ 'changed/a': 'result\n', 'changed/src/c': 'result\n' })
 })
 
 describe('a command whose client has gone', () => {

@@ -90,8 +90,10 @@ export const ignoredInBox = async (
   return ignored.flat()
 }
 
+export const isIgnorePath = (path: string): boolean => path === '.gitignore' || path.endsWith('/.gitignore')
+
 export const ignoreRulesOf = ({ root, files, excludes }: WorkTree): IgnoreRules => {
-  const paths = [...files.keys()].filter((path) => path === '.gitignore' || path.endsWith('/.gitignore'))
+  const paths = [...files.keys()].filter(isIgnorePath)
   const regular = paths.filter((path) => lstatSync(join(root, path), { throwIfNoEntry: false })?.isFile())
   return { excludes, files: regular.map((path) => [path, readFileSync(join(root, path), 'utf8')]) }
 }

@@ -18,7 +18,7 @@ import { isInGitFolder } from '../transfer/confine.ts'
 import type { LocalFile } from '../transfer/local-file.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isOwnPath, parseStat } from './box-list.ts'
-import { excludedBy, ignoredIn, ignoredInBox, newlyIgnored } from './ignore.ts'
+import { excludedBy, ignoredIn, ignoredInBox, isIgnorePath, newlyIgnored } from './ignore.ts'
 import type { SyncSession } from './session.ts'
 
 const batchBytes = 16e6
@@ -154,7 +154,7 @@ export interface BoxTree {
 
 type Known = ReadonlyMap<string, Sent | LocalFile>
 
-const isIgnoreFile = ([path, signature]: [string, Signature]): boolean => posix.basename(path) === '.gitignore' && isRegular(signature)
+const isIgnoreFile = ([path, signature]: [string, Signature]): boolean => isIgnorePath(path) && isRegular(signature)
 
 /** All sent ignore files if the box has edited one, because an unchanged file can negate a pattern of an edited one. Otherwise none. */
 const ignoreFilesIfEdited = (found: ReadonlyMap<string, Signature>, known: Known): [string, Signature][] => {

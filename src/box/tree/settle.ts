@@ -1,16 +1,18 @@
-/** The first sync after an unfinished `--sync-back` copies its results out of the box, and ends its entry among the unsaved results. */
+/** A sync first copies the unsaved results that it would replace out of the box, and ends the entry of an unfinished `--sync-back`. */
 import { isLink, isRegular, type Signature } from '../../model/repo/sync.ts'
-import { afterSync, mayHaveCreated, type UnsavedEdits, wholeTree } from '../../model/repo/unsaved.ts'
+import { afterSync, type IgnoreRules, mayHaveCreated, type UnsavedEdits, wholeTree } from '../../model/repo/unsaved.ts'
 import { someOf } from '../transfer/report.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { newBackupFolder } from './backup.ts'
 import type { BoxEdits } from './box-edits.ts'
 import { isOwnPath } from './box-list.ts'
-import { listTree } from './read-box.ts'
+import { ignoredIn, ignoreRulesOf, isIgnorePath } from './ignore.ts'
+import { listTree, readFiles } from './read-box.ts'
 import { saveNewCommits } from './save-commits.ts'
 import { saveDeletions, saveFiles } from './save-files.ts'
 import type { Turn } from './turn.ts'
+import { copyFailedDownloads } from './unsaved-downloads.ts'
 import { copyUnsavedAdvice, isEditsEntry } from './unsaved-edits.ts'
 
 /** What the sync is about to replace. */
@@ -27,10 +29,24 @@ interface Created {
   problem: string | null
 }
 
-const findCreated = async ({ session, record }: Turn, tree: WorkTree, unfinished: readonly UnsavedEdits[]): Promise<Created> => {
+const withSignatures = (paths: readonly string[], { signatures }: Replaced): [string, Signature][] =>
+  paths.map((path) => [path, signatures.get(path) ?? ''])
+
+/** The tree's rules, as a command has edited them in the box. */
+const rulesInBox = async ({ session }: Turn, tree: WorkTree, replaced: Replaced): Promise<IgnoreRules> => {
+  const rules = ignoreRulesOf(tree)
+  const files = new Map(rules.files.filter(([path]) => !replaced.deleted.includes(path)))
+  const edited = withSignatures(replaced.edited.filter(isIgnorePath), replaced)
+  await readFiles(session, edited, (path, content) => files.set(path, content.toString()))
+  return { ...rules, files: [...files] }
+}
+
+const findCreated = async (turn: Turn, tree: WorkTree, unfinished: readonly UnsavedEdits[], replaced: Replaced): Promise<Created> => {
+  const { session, record } = turn
   if (unfinished.length === 0) return { files: new Map(), repositories: [], problem: null }
   const isRunning = (await session.facts).commands.some(({ kind }) => kind === 'returning')
-  const box = await listTree(session, tree, record.sent, { earlierRules: unfinished.flatMap(({ rules }) => rules ?? []) })
+  const earlierRules = [...unfinished.flatMap(({ rules }) => rules ?? []), await rulesInBox(turn, tree, replaced)]
+  const box = await listTree(session, tree, record.sent, { earlierRules })
   const archives = new Map<string, Signature | null>()
   await session.list(unfinished.flatMap(({ paths = [] }) => paths).filter(isOwnPath), new Map(), archives)
   const installed = new Map(record.installedFiles)
@@ -50,20 +66,33 @@ const findCreated = async ({ session, record }: Turn, tree: WorkTree, unfinished
 
 /** @returns the paths in the box of which there is no copy */
 const copyResults = async ({ session, pairing }: Turn, created: Created['files'], replaced: Replaced): Promise<string[]> => {
-  const { edited, deleted, signatures, archive } = replaced
+  const { edited, deleted, archive } = replaced
   const names = [...edited, ...deleted.map((path) => `${path} (deleted)`), ...created.keys()]
   if (names.length === 0) return []
   const folder = newBackupFolder(pairing.keeping.backups)
   saveDeletions(folder, deleted)
-  const files = new Map([...created, ...edited.map((path) => [path, signatures.get(path) ?? ''] as const)])
+  const files = new Map([...created, ...withSignatures(edited, replaced)])
   const { text, missing } = await saveFiles(session, files, folder, pairing.limitBytes ?? defaultLimitBytes)
   pairing.warn(`an unfinished --sync-back left these changes in the box, which were not applied here: ${someOf(names)}. ${text}`)
   return [...new Set(missing.map((path) => (created.has(path) ? path : (archive ?? path))))]
 }
 
+/** Ignoring a file is how a user drops one that is too large to return, but only among that checkout's own results. */
+const withoutIgnored = async (
+  { pairing }: Turn,
+  tree: WorkTree,
+  unfinished: readonly UnsavedEdits[],
+  paths: string[],
+): Promise<string[]> => {
+  if (unfinished.some(({ checkout }) => checkout !== pairing.checkout)) return paths
+  const ignored = new Set(await ignoredIn(tree.root, tree.environment, paths))
+  return paths.filter((path) => isOwnPath(path) || !ignored.has(path))
+}
+
 /** Call it before the box changes. The edits of a `--sync-back` whose client lives are copied too, but its entry is left to that client. */
 export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Replaced): Promise<void> => {
   const { unsaved, keeping, slug, warn } = turn.pairing
+  await copyFailedDownloads(turn, withSignatures(replaced.edited, replaced))
   const entries = unsaved.list().filter(isEditsEntry)
   if (entries.length === 0) return
   // A partial sync has not seen all the edits.
@@ -71,10 +100,11 @@ export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Rep
   const unfinished = abandoned.map(({ result }) => result).filter(({ state }) => state !== 'conflict')
   const left: string[] = []
   if (entries.some(({ result }) => result.state !== 'conflict')) {
-    const { files, repositories, problem } = await findCreated(turn, tree, unfinished)
+    const { files, repositories, problem } = await findCreated(turn, tree, unfinished, replaced)
     const withCommits = new Set([...repositories, ...(replaced.hasCommits ? ['.git'] : [])])
     for (const text of await saveNewCommits(turn, tree, withCommits, keeping)) warn(text)
-    const missing = await copyResults(turn, files, replaced)
+    const uncopied = await copyResults(turn, files, replaced)
+    const missing = await withoutIgnored(turn, tree, unfinished, uncopied)
     left.push(...(problem === null ? missing : [wholeTree, ...missing.filter(isOwnPath)]))
     if (unfinished.length > 0 && left.length > 0)
       warn(

@@ -7,6 +7,7 @@ import { hex } from '../../../src/lib/ids.ts'
 import { filesOf } from '../../../src/library/files.ts'
 import { markedCommands } from '../../../src/lib/remote/marked.ts'
 import { openClaims } from '../../../src/store/claims.ts'
+import { unsavedRecord } from '../../../src/store/unsaved.ts'
 import { tier } from '../../support/tiers.ts'
 
 const firstSeed = Number(process.env.LEASEHOLD_SYNC_SEED ?? 1)
@@ -97,6 +98,7 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
     back: (script, options = {}) => run(script, { ...options, sync: { back: true, ...options.sync } }),
     fetch: (options = {}) => enter(syncBackOnly, options),
     unsaved: () => claims.unsavedResults(lease.id),
+    addUnsaved: (result) => unsavedRecord(claims.privateFiles(lease.id).folder).add(result),
     backups: join(`${folder}.data`, 'replaced'),
   }
 }
