@@ -41,8 +41,8 @@ withOwnDocker('a random day in a work tree', () =>
       box.promisedAt = askedAt + Math.min(...ends.map(({ earliest }) => (Date.parse(earliest) - Date.parse(at)) / 60_000))
     }
     const check = async (mayGo = () => false) => {
-      const found = await boxes()
-      for (const box of [...known.values()].filter(({ slug }) => found[slug] === undefined)) {
+      const found = await boxes('lease')
+      for (const box of [...known.values()].filter(({ id }) => found[id] === undefined)) {
         if (!mayGo(box)) expect(now(), story(box)).toBeGreaterThanOrEqual(Math.max(manualTime(mode, box), box.promisedAt))
         known.delete(box.id)
       }
@@ -54,10 +54,10 @@ withOwnDocker('a random day in a work tree', () =>
       const before = known.get(named.get(name))
       log.push(`uses ${name}`)
       const result = await command(`--reuse ${reuse} --no-sync`)
-      const { id, slug, keep, cloudID } = await json(`status ${reuse}`)
+      const { id, keep, cloudID } = await json(`status ${reuse}`)
       const outlivesExpiry = mode === 'direct' && (name !== 'dev' || before?.isKept)
       if (before && (outlivesExpiry || now() < before.expiresAt)) expect(id, story(before)).toBe(before.id)
-      const box = { isKept: false, ...known.get(id), id, slug, cloudID, name, ...facts }
+      const box = { isKept: false, ...known.get(id), id, cloudID, name, ...facts }
       box.expiresAt = startedAt + (startedAt < box.detachedUntil ? ttl : idle)
       expect(keep, story(box)).toBe(box.isKept)
       known.set(id, box)

@@ -118,10 +118,10 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
     json,
     settle,
     claims: openClaims(root),
-    /** By slug: `running`, `stopped`, or `remains` without a container. */
-    boxes: async () => {
+    /** `running`, `stopped`, or `remains` without a container. @param key `lease` if a new box may draw the slug of an expired one */
+    boxes: async (key = 'slug') => {
       await settle()
-      const slugs = async (list) => (await list()).flatMap(({ Labels }) => Labels.slug ?? [])
+      const slugs = async (list) => (await list()).flatMap(({ Labels }) => Labels[key] ?? [])
       const found = await Promise.all([volumes, networks, containers, running].map(slugs))
       return Object.fromEntries(['remains', 'remains', 'stopped', 'running'].flatMap((state, at) => found[at].map((slug) => [slug, state])))
     },
