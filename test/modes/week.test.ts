@@ -1,5 +1,6 @@
 /** A laptop cleans itself, on Engines of this file's own. */
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { globalAgent } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -75,6 +76,8 @@ withDocker('direct mode', () =>
       const use = ({ host }) => {
         rmSync(`${folder}/sock`, { force: true })
         symlinkSync(host.replace('unix://', ''), `${folder}/sock`)
+        // An idle connection of the test's own reads would still reach the other Engine.
+        globalAgent.destroy()
       }
       use(first)
       const { ok, cli, json, pass, follow, claims } = await openComputer('direct', { ...first, host: `unix://${folder}/sock` })
