@@ -19,6 +19,7 @@ export const exemptions = {
   'needs a cloud machine with SSH': ['box/login.ts: ; release the lease', 'box/setup.ts: the setup script'],
   'is run by test/cli/hetzner.test.ts': ['" once it has expired'],
   'is run by test/library/returns.test.ts': ['box/tree/abandoned.ts: End it with', 'count as unsaved until you repeat'],
+  'is run by test/modes/rules.test.ts': ['if a hold keeps its box, first run'],
   'is printed in test/modes/repair.test.ts': ['It keeps its files, so retry'],
   'is printed in test/modes/staying.test.ts': ['shows its output, and', 'Read it with', 'no hold was added'],
   'needs a failed deletion beside a box that waits': ['for each of these leases'],
