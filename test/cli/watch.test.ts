@@ -2,12 +2,13 @@
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import fc from 'fast-check'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { watchFolders } from '../../src/box/watch/folders.ts'
 import { ApiError } from '../../src/client/errors.ts'
 import { forAllBranches, treeName } from '../../src/model/lease/tree-name.ts'
 import { scratchFolder } from '../support/git.ts'
 import { patience, until } from '../support/until.ts'
+import { startProgram } from './boxes/box.ts'
 import { filesIn, sh } from './boxes/checkout.ts'
 import { localBox } from './boxes/local.ts'
 import { interrupted, runnerAt, standInLease, syncSeeds } from './boxes/runner.ts'
@@ -97,6 +98,41 @@ it("shows each edit to a watcher of a file's first inode, also in another run's 
     expect(Number(inBox('ls .leasehold-tree/watched | wc -l'))).toBeLessThanOrEqual(101)
   })
   expect(ran.status).toBe(0)
+})
+
+describe("a watcher of a file and its folder, like Vite's", () => {
+  const watchBoth = (path) => {
+    const seen = []
+    const watchers = [path, dirname(path)].map((one) => fs.watch(join(there, one), () => seen.push(inBox(`cat ${path}`))))
+    onTestFinished(() => watchers.forEach((watcher) => watcher.close()))
+    return seen
+  }
+  const links = () => inBox('ls .leasehold-tree/watched | grep -vc ^run || :').trim()
+
+  it.each(['a', 'src/b'])('gets no link of %s, whose event could hide the edit', async (path) => {
+    const ran = await watch(async () => {
+      const seen = watchBoth(path)
+      home(`echo edited > ${path}`)
+      await until(() => seen.includes('edited\n'), 'the watcher sees the edit')
+      expect(links()).toBe('0')
+    })
+    expect(ran.status).toBe(0)
+  })
+
+  it('leaves a link for another program that watches only the file', async () => {
+    const ran = await watch(async () => {
+      const script = "fs.watch('a', () => console.log(fs.readFileSync('a', 'utf8'))); console.log('ready')"
+      const other = startProgram([process.execPath, '-e', script], { cwd: there })
+      onTestFinished(() => void other.child.kill())
+      await other.printed('ready')
+      const seen = watchBoth('a')
+      for (const text of ['first', 'the second', 'and a third one']) {
+        home(`echo ${text} > a`)
+        await Promise.all([other.printed(text), until(() => seen.includes(`${text}\n`), `the watcher sees ${text}`)])
+      }
+    })
+    expect(ran.status).toBe(0)
+  })
 })
 
 describe('a switch of branch', () => {

@@ -14,9 +14,22 @@ forget_links() {
 
 end_watch() { [ "$role" != watcher ] || { rm -f "$links/run.$$"; forget_links; }; }
 
+# Prints those of the given fdinfo files that list an inotify watch on one of the paths on stdin.
+watchers_among() {
+  xargs -0 stat -c %i | xargs printf ' ino:%x \n' > "$stage/patterns"
+  [ $# = 0 ] || grep -lFf "$stage/patterns" "$@"
+}
+
 # The list `inodes` has pairs of a path and a name for its new link, which starts with a hash of the path and a hyphen.
+# A new link raises an event, and chokidar, which Vite uses, drops the rename's event if that follows closely. It needs no link, because
+# it also watches the file's folder. The links are therefore skipped if all watchers do that, and are followed by a pause if only some do.
 keep_inodes() {
+  of_files=$(watchers_among /proc/[0-9]*/fdinfo/* < "$stage/inodes")
+  # shellcheck disable=SC2086 # These paths have no spaces.
+  of_folders=$(watchers_among $of_files < "$stage/parents")
+  [ -z "$of_files" ] || [ "$of_files" != "$of_folders" ] || return 0
   xargs -0 -n 200 sh -c 'while [ $# -gt 1 ]; do [ -h "$1" ] || [ ! -f "$1" ] || ln "$1" "$0/$2"; shift 2; done' "$links" < "$stage/inodes"
+  [ -z "$of_folders" ] || sleep 0.15
 } 2> /dev/null
 
 touch_inodes() {

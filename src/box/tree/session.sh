@@ -106,6 +106,8 @@ apply() {
     return 1
   fi
   [ ! -f "$stage/changes" ] || settle_clock
+  # This can pause, so it comes before the check that the files are unchanged.
+  [ ! -f "$stage/inodes" ] || keep_inodes
   if [ -f "$stage/save" ] && ! { { save_edits || save_edits; } 2> /dev/null || save_edits; }; then
     echo 'the edits in the box could not be saved, so nothing was changed' >&2
     return 1
@@ -119,7 +121,6 @@ apply() {
   [ ! -f "$stage/save" ] || mv "$stage/old.tar" "$archive" || return
   mv -f "$stage/history" $state/history || return
   [ ! -f "$stage/changes" ] || [ -z "$detached" ] || true > "$_lh_job/replaced"
-  [ ! -f "$stage/inodes" ] || keep_inodes
   [ ! -s "$stage/steps" ] || remove < "$stage/steps" || return
   (cd "$stage/new" && set_times && { signatures < ../names > ../signatures || [ -s ../signatures ]; }) || return
   [ ! -f "$stage/list" ] || mv -f "$stage/list" $state/list || return
