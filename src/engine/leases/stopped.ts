@@ -6,6 +6,7 @@ import { isExpired } from '../../model/lease/clocks.ts'
 import { decideHeartbeat } from '../../model/lease/index.ts'
 import { notStarted, stoppedOf, type Wake, whyNotRestarted } from '../../model/lease/stopped.ts'
 import { setupOf } from '../../model/provision/setup.ts'
+import { decideFailedStart } from '../../model/provision/start.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import type { AccessAnswer } from '../../model/wire/index.ts'
 import type { CallContext, Config, Provider, ResourceIdentity, StartRequest } from '../../providers/contract.ts'
@@ -66,7 +67,10 @@ export const startBox = async (context: EngineContext, box: LeasedBox, request: 
     const outcome = await callOnBox(context, box, ({ stopped }, identity, call) => stopped?.start?.(identity, whole, config, call))
     await refreshAccess(context, box.lease, box.attempt)
     if (outcome === undefined) return notStarted
-    return typeof outcome === 'string' ? { outcome } : { outcome: 'dead', why: notRestarted(errorText(outcome.refusal)) }
+    if (typeof outcome === 'string') return { outcome }
+    if ('refusal' in outcome) return { outcome: 'dead', why: notRestarted(errorText(outcome.refusal)) }
+    const decision = decideFailedStart(outcome.failure, request.direct ? 'direct' : 'coordinated')
+    return { outcome: decision === 'refuse' ? 'dead' : 'failed', why: notRestarted(errorText(outcome.failure.reason)) }
   } catch (error) {
     return { outcome: 'failed', why: notRestarted(errorText(error)) }
   }

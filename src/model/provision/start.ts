@@ -3,13 +3,14 @@
 export interface FailedStart {
   /** `program`: it is missing or not executable. `missing`: the container or its network is gone. */
   cause: 'program' | 'missing' | 'other'
-  /** Only a direct box is repaired. */
-  mode: 'direct' | 'coordinated'
+  /** The provider's own words. */
+  reason: string
   /** An earlier version named the network by its id, and Engine 26 still asks for that id after a repair. */
   needsRemovedNetwork: boolean
 }
 
-export const decideFailedStart = ({ cause, mode, needsRemovedNetwork }: FailedStart): 'refuse' | 'retry' => {
+/** @param mode only a direct box is repaired */
+export const decideFailedStart = ({ cause, needsRemovedNetwork }: FailedStart, mode: 'direct' | 'coordinated'): 'refuse' | 'retry' => {
   if (cause === 'program') return 'refuse'
   const isRepairable = mode === 'direct' && !needsRemovedNetwork
   return cause === 'missing' && !isRepairable ? 'refuse' : 'retry'

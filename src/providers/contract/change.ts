@@ -1,5 +1,6 @@
 /** Deleting or changing a box that exists. */
 import type { MovingLabels } from '../../model/direct/labels.ts'
+import type { FailedStart } from '../../model/provision/start.ts'
 import type { Access } from '../../model/wire/index.ts'
 import type { DirectRequest, CreateRequest } from './create.ts'
 import type { Address, CallContext, Config, Rated, ResourceIdentity } from './resource.ts'
@@ -95,8 +96,8 @@ export interface StartRequest extends Pick<CreateRequest, 'secretEnvironment' | 
 /** A `lost` box cannot be started again, even after a repair. */
 export type StoppedState = 'running' | 'stopped' | 'lost'
 
-/** `resumed`: the box was paused, and still has its processes. A `refusal` is final; a failure that may pass is thrown. */
-export type StartOutcome = 'restarted' | 'resumed' | { refusal: string }
+/** `resumed`: the box was paused, and still has its processes. A `refusal` is final, the engine judges a `failure`, and a thrown error may pass. */
+export type StartOutcome = 'restarted' | 'resumed' | { refusal: string } | { failure: FailedStart }
 
 export interface RepairContext {
   /** Commits new facts of the box's identity. */

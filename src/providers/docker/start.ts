@@ -5,7 +5,7 @@ import { exportLines } from '../../lib/shell-variables.ts'
 import { guardFiles, labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels/index.ts'
 import { setupVariable, startSetup } from '../../model/provision/setup.ts'
-import { decideFailedStart, type FailedStart } from '../../model/provision/start.ts'
+import type { FailedStart } from '../../model/provision/start.ts'
 import type { RelabelRequest, ResourceIdentity, StartOutcome, StartRequest, StoppedState } from '../contract.ts'
 import type { Api } from './api.ts'
 import { relabelBox } from './direct.ts'
@@ -51,19 +51,16 @@ export const stoppedState = async (api: Api, { facts }: ResourceIdentity, signal
   return volumes.includes(null) ? 'lost' : 'stopped'
 }
 
-const failedStartOf = (error: unknown, box: Box, { direct }: StartRequest): FailedStart => {
+const failedStartOf = (error: EngineError, box: Box): FailedStart => {
   const otherCause = isStatus(error, 404) ? 'missing' : 'other'
   return {
     cause: cannotRun(error) ? 'program' : otherCause,
-    mode: direct === undefined ? 'coordinated' : 'direct',
+    reason: error.message,
     needsRemovedNetwork: laterNetworkOf(box) !== undefined && box.container?.HostConfig?.NetworkMode === box.network,
   }
 }
 
-/**
- * @param origin `repair`: an interrupted call may have started the container without preparing it
- * @throws if a later try may succeed
- */
+/** @param origin `repair`: an interrupted call may have started the container without preparing it */
 export const startBox = async (
   api: Api,
   box: Box,
@@ -87,8 +84,7 @@ export const startBox = async (
     try {
       await api.post(`/containers/${id}/start`, undefined, signal)
     } catch (error) {
-      if (error instanceof EngineError && decideFailedStart(failedStartOf(error, box, request)) === 'refuse')
-        return { refusal: error.message }
+      if (error instanceof EngineError) return { failure: failedStartOf(error, box) }
       throw error
     }
   }
