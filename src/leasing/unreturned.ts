@@ -1,6 +1,6 @@
 /** What a caller is told about results that are still only in a box. */
 import { getLease, isGone } from '../box/lease/get.ts'
-import { unreturnedEdits } from '../box/tree/pairing.ts'
+import { callersCheckout, unreturnedEdits } from '../box/tree/pairing.ts'
 import { retryAdvice } from '../box/tree/return.ts'
 import { copyUnsavedAdvice } from '../box/tree/unsaved-edits.ts'
 import { messageOf } from '../client/errors.ts'
@@ -31,12 +31,23 @@ export const fetchAdvice = (holder: Holder, lease: LeaseView): string => {
 
 const needsFetch = ({ state }: UnsavedEdits): boolean => state !== 'reported'
 
-export const unreturnedText = (holder: Holder, lease: LeaseView, edits: readonly UnsavedEdits[]): string => {
+const unreturnedText = (holder: Holder, lease: LeaseView, edits: readonly UnsavedEdits[]): string => {
   const paths = [...new Set(edits.filter((one) => !needsFetch(one)).flatMap(unsavedPaths))]
   const sentences = [`${lease.id} may have edits that --sync-back did not bring home`]
   if (paths.length > 0) sentences.push(copyUnsavedAdvice(lease.id, paths))
   if (edits.some(needsFetch)) sentences.push(fetchAdvice(holder, lease))
   return sentences.join('. ')
+}
+
+/** Says how to get the edits of the caller's checkout, and those of other checkouts. Empty if there are none. */
+export const unreturnedTexts = (holder: Holder, lease: LeaseView, edits: readonly UnsavedEdits[]): string[] => {
+  if (edits.length === 0) return []
+  const caller = callersCheckout(holder)
+  const { own, others } = Object.groupBy(edits, ({ checkout }) => (checkout === caller ? 'own' : 'others'))
+  const texts = own ? [unreturnedText(holder, lease, own)] : []
+  if (others)
+    texts.push(`${lease.id} may have ${unsavedText(others)}. ${copyUnsavedAdvice(lease.id, [...new Set(others.flatMap(unsavedPaths))])}`)
+  return texts
 }
 
 const uncheckedText = (subject: string, error: unknown): string => `could not check ${subject} for unsaved results: ${messageOf(error)}`

@@ -5,10 +5,13 @@ import { runScript } from '../box/script.ts'
 import { ensureServices } from '../box/services.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { watchReplacements } from '../box/tree/replacements.ts'
+import { isEditsEntry } from '../box/tree/unsaved-edits.ts'
 import { openTunnel } from '../box/tunnel/index.ts'
+import { unsavedOf } from '../box/unsaved.ts'
+import { messageOf } from '../client/errors.ts'
 import { type LeaseHandle, leaveIdle } from '../leasing/handle.ts'
 import type { ReleaseOptions } from '../leasing/release.ts'
-import { fetchAdvice, unsavedWarning } from '../leasing/unreturned.ts'
+import { fetchAdvice, unreturnedTexts, unsavedWarning } from '../leasing/unreturned.ts'
 import type { UseOptions } from '../leasing/use.ts'
 import { unlessAborted } from '../lib/deadline.ts'
 import { listStays, stayFor } from '../model/lease/stay.ts'
@@ -51,6 +54,14 @@ const requireFolder = async (use: Use, signal: AbortSignal): Promise<void> => {
   if (answer !== '') throw new BoxError('file_not_found', `cwd: ${folder} is not a folder in the box`)
 }
 
+/** Says which edits may exist only in the box, and how to get them. A conflict has a copy at home. */
+const describeUnreturned = async ({ handle: { holder, lease }, lastSyncBack }: Use): Promise<string[]> => {
+  const entries = (await unsavedOf(holder, lease).abandoned()).filter(isEditsEntry)
+  const edits = entries.map(({ result }) => result).filter(({ state }) => state !== 'conflict')
+  if (edits.length === 0 && lastSyncBack === 'threw') return [fetchAdvice(holder, lease)]
+  return unreturnedTexts(holder, lease, edits)
+}
+
 export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box> => {
   const inUse = await handle.use({ ...opening, as: 'session' })
   const { lease } = handle
@@ -63,7 +74,7 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     variables: opening.variables,
     replacements: watchReplacements(inUse.connection, inUse.ended),
     calls: 0,
-    hasUnreturned: false,
+    lastSyncBack: 'none',
     call(signal, code, work) {
       use.calls += 1
       return inUse.call(signal, work).catch((error: unknown) => {
@@ -151,13 +162,12 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     async [Symbol.asyncDispose]() {
       if (closed !== null) return
       if (!handle.isOwn) return box.detach()
-      if (stayFor('run_end', listStays({ hasUnreturned: use.hasUnreturned })) === null) {
+      const unreturned = await describeUnreturned(use).catch((error: unknown) => [`Its record cannot be read: ${messageOf(error)}`])
+      if (stayFor('run_end', listStays({ hasUnreturned: unreturned.length > 0 })) === null) {
         await release({ ifInUse: 'leave' })
         return
       }
-      use.context.reporter.warn(
-        `lease ${lease.id} was not released, because syncBack did not finish. ${fetchAdvice(handle.holder, handle.lease)}`,
-      )
+      use.context.reporter.warn(`lease ${lease.id} was not released, because syncBack did not finish. ${unreturned.join('. ')}`)
       await box.detach()
     },
   }

@@ -76,7 +76,6 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<void
     })
     use.subfolder = isLocal ? folder : subfolder
     if (record) use.synced = { folder, settings, record }
-    use.hasUnreturned = false
     await restoreIdleTimeout(use.context, connection.lease)
   })
 }
@@ -87,7 +86,7 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
     checkKeys(options, ['folder', 'signal'])
     const folder = resolve(checkPath('folder', options.folder ?? use.synced?.folder ?? '.'))
     const own = use.synced && repositoryRoot(use.synced.folder) === repositoryRoot(folder) ? use.synced : undefined
-    use.hasUnreturned ||= own !== undefined
+    if (own) use.lastSyncBack = 'threw'
     return await use.call(options.signal, 'transfer_failed', async (signal) => {
       const settings = own?.settings ?? { git: false, limitBytes: (await readDefaults(use, folder)).defaults.syncLimit }
       const returned = await syncBack({ ...use.context, folder }, use.connection, {
@@ -97,7 +96,7 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
         signal,
       })
       if ('refusal' in returned) throw new BoxError('transfer_failed', `nothing was synced back: ${returned.refusal}. ${byHand}`)
-      use.hasUnreturned = returned.state === 'unfinished'
+      use.lastSyncBack = 'returned'
       await restoreIdleTimeout(use.context, use.connection.lease)
       const { written, deleted, conflicts, savedTo, notReturned, backups, summary } = returned
       return { written, deleted, conflicts, savedTo, notReturned, backups, message: summary }

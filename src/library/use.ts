@@ -19,8 +19,8 @@ export interface Use {
   variables: Record<string, string>
   /** The last sync to a remote box. */
   synced?: { folder: string; settings: SyncOptions; record: SyncRecord }
-  /** The last `syncBack` since that sync did not bring all edits home. */
-  hasUnreturned: boolean
+  /** How the last `syncBack` after a sync ended. One that throws, as on a full disk, may leave no entry among the unsaved results. */
+  lastSyncBack: 'none' | 'returned' | 'threw'
   replacements: Replacements
   /** How many of the caller's calls have started, the current one included. */
   calls: number

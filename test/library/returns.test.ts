@@ -117,6 +117,29 @@ const onDockerOnly = {
     await (await attachBox(failed, { ...options, onWarning })).release()
     expect(warnings).toEqual([expect.stringContaining('syncBack did not finish'), expect.stringContaining('has unsaved results')])
   },
+  async 'await using leaves a box with the edits of an unfinished --sync-back, until a sync has copied them'({
+    options,
+    run,
+    write,
+    json,
+  }) {
+    write({ '.leasehold.yml': 'syncLimit: 1KB' })
+    const warnings = []
+    const useBox = async (finish) => {
+      const box = await openBox({ ...options, onWarning: (warning) => warnings.push(String(warning)) })
+      expect((await run(`--id ${box.id} --sync-back`, 'seq 999 > large')).status).toBe(125)
+      await finish(box)
+      await box[Symbol.asyncDispose]()
+      return (await json('status', box.id)).state
+    }
+    expect(await useBox((box) => box.sync())).toBe('active')
+    expect(warnings.at(-1)).toMatch(/was not released.*leasehold cp \S+:large /)
+    const copyAll = (box) => {
+      write({ '.leasehold.yml': 'syncLimit: 1MB' })
+      return box.sync()
+    }
+    expect(await useBox(copyAll)).toBe('released')
+  },
   async 'a quiet --sync-back names the files that only the box has, except those of cp'({ run, home, follow, cli, root }) {
     await run('--sync', 'mkdir -p snapshots/deep; touch snapshots/deep/one "snapshots/t w o" top')
     sh(root, 'echo data > input')

@@ -21,6 +21,9 @@ import { abandonedEdits } from './unsaved-edits.ts'
 
 const checkoutName = (root: string): string => sha256(root).slice(0, 16)
 
+/** Identifies the caller's checkout in the record of unsaved results. */
+export const callersCheckout = (context: BoxContext): string => checkoutName(repositoryRoot(context.folder))
+
 /** A folder of the checkout's own, below the lease's private one. */
 export const checkoutFolder = ({ claims }: BoxContext, { id }: Pick<LeaseView, 'id'>, root: string): string =>
   join(checkoutsIn(claims.privateFiles(id).folder), checkoutName(root))
@@ -52,7 +55,7 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
 /** What the `--sync-back` runs of the caller's checkout have left unsaved. */
 export const unreturnedEdits = async (context: BoxContext, lease: Pick<LeaseView, 'id'>): Promise<UnsavedEdits[]> => {
   const unsaved = unsavedRecord(context.claims.privateFiles(lease.id).folder)
-  const entries = await abandonedEdits({ unsaved, checkout: checkoutName(repositoryRoot(context.folder)) })
+  const entries = await abandonedEdits({ unsaved, checkout: callersCheckout(context) })
   return entries.map(({ result }) => result)
 }
 

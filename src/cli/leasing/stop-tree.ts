@@ -4,17 +4,16 @@ import { readDetached } from '../../box/detached/index.ts'
 import { isUnreadOnOtherBranch } from '../../box/detached/record.ts'
 import { hasCode } from '../../box/errors.ts'
 import { isGone } from '../../box/lease/get.ts'
-import { unreturnedEdits } from '../../box/tree/pairing.ts'
 import { copyUnsavedAdvice, isEditsEntry } from '../../box/tree/unsaved-edits.ts'
 import { unsavedOf } from '../../box/unsaved.ts'
 import type { Holder } from '../../leasing/holder.ts'
 import { isCi } from '../../leasing/settings/load.ts'
 import { hasStopped } from '../../leasing/stopped.ts'
-import { unreturnedText, warnOfEdits } from '../../leasing/unreturned.ts'
+import { unreturnedTexts, warnOfEdits } from '../../leasing/unreturned.ts'
 import { namedLease, treeLeases, withTreeName } from '../../leasing/work-tree.ts'
 import { listStays, type Stay, stayFor, stayReasons } from '../../model/lease/stay.ts'
 import { thisTree } from '../../model/lease/tree-name.ts'
-import { pathsToDownload, unsavedPaths, unsavedText } from '../../model/repo/unsaved.ts'
+import { pathsToDownload } from '../../model/repo/unsaved.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -53,20 +52,12 @@ const stayOfCurrent = async (holder: Holder, lease: LeaseView): Promise<Stay | n
 
 /** A run that is under way is left to the release, which refuses a box that is in use. In CI, no one comes back for a download. */
 export const requireResultsSaved = async (holder: Holder, lease: LeaseView): Promise<void> => {
-  const edits = await unreturnedEdits(holder, lease)
   const abandoned = await unsavedOf(holder, lease).abandoned()
-  const allEdits = abandoned.filter(isEditsEntry).map(({ result }) => result)
-  const ofOthers = allEdits.filter(({ checkout }) => checkout !== edits[0]?.checkout)
+  const edits = abandoned.filter(isEditsEntry).map(({ result }) => result)
   const downloads = isCi(holder.environment) ? [] : [...new Set(abandoned.flatMap(({ result }) => pathsToDownload(result)))]
-  const problems = [
-    ...(edits.length > 0 ? [unreturnedText(holder, lease, edits)] : []),
-    ...(ofOthers.length > 0
-      ? [`${lease.id} may have ${unsavedText(ofOthers)}. ${copyUnsavedAdvice(lease.id, [...new Set(ofOthers.flatMap(unsavedPaths))])}`]
-      : []),
-    ...(downloads.length > 0
-      ? [`${lease.id} may have results that a download did not save. ${copyUnsavedAdvice(lease.id, downloads)}`]
-      : []),
-  ]
+  const problems = unreturnedTexts(holder, lease, edits)
+  if (downloads.length > 0)
+    problems.push(`${lease.id} may have results that a download did not save. ${copyUnsavedAdvice(lease.id, downloads)}`)
   if (stayFor('stop_named', listStays({ hasUnreturned: problems.length > 0 })) !== null)
     throw usageError(`nothing was stopped: ${problems.join('. ')}. Afterwards, or to discard them, run "leasehold stop ${lease.id}"`)
 }
