@@ -9,7 +9,7 @@ import { type UnsavedRecord, unsavedRecord } from '../store/unsaved.ts'
 import type { Connection } from './connection.ts'
 import type { BoxContext } from './context.ts'
 import { restoreIdleTimeout } from './idle-timeout.ts'
-import { isWithin } from './transfer/paths.ts'
+import { isInDownload } from './transfer/paths.ts'
 import { isProcessBox } from './transport.ts'
 import { hasOrphanedCommand } from './tree/running.ts'
 
@@ -39,8 +39,7 @@ export const noteFetched = async (context: BoxContext, box: CopiedBox, sources: 
   const { lease, access } = box
   const remoteFolder = 'folder' in access ? access.folder : ''
   const absolute = (path: string): string => posix.resolve('/', isProcessBox(access) ? context.folder : remoteFolder, path)
-  const wasCopied = (path: string): boolean =>
-    sources.map(absolute).some((source) => isWithin(absolute(path), source) || posix.matchesGlob(absolute(path), source))
+  const wasCopied = (path: string): boolean => sources.some((source) => isInDownload(absolute(path), absolute(source)))
   try {
     const record = unsavedOf(context, lease)
     const fetched = (await record.abandoned()).filter(({ result }) => leftAfterCopy(result, wasCopied) !== result)

@@ -25,7 +25,7 @@ export interface UnsavedRecord {
   list(): Entry[]
   /** The entries whose client has exited or died. */
   abandoned(): Promise<Entry[]>
-  add(result: Unsaved): void
+  add<Result extends Unsaved>(result: Result): Entry<Result>
   open(result: Unsaved): Promise<OpenEntry>
   /** @param left null ends the entry */
   update(entry: Entry, left: Unsaved | null): void
@@ -81,7 +81,11 @@ export const unsavedRecord = (leaseFolder: string, now: () => number = Date.now)
   const newFile = (): string => join(folder, `${now()}-${hex(4)}`)
   return {
     list,
-    add: (result) => replaceFile(newFile(), JSON.stringify({ ...result, at: now() })),
+    add(result) {
+      const entry = { file: newFile(), result: { ...result, at: now() } }
+      replaceFile(entry.file, JSON.stringify(entry.result))
+      return entry
+    },
     update: ({ file, result }, left) => store(file, left, result.at),
     async abandoned() {
       const found: Entry[] = []

@@ -2,6 +2,7 @@
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { isInDownload } from '../../src/box/transfer/paths.ts'
 import { scratchFolder } from '../support/git.ts'
 import { until } from '../support/until.ts'
 import { filesIn, sh } from './boxes/checkout.ts'
@@ -187,6 +188,15 @@ describe('the first sync after an unfinished --sync-back', () => {
     expect([said, unsaved()]).toEqual([expect.stringContaining('No copy was saved of large'), []])
   })
 
+  it('keeps the entry for a large file that only another branch ignores, also at the sync after it', async () => {
+    await back('seq 999 > large', { during: () => interrupted })
+    home('git checkout -q other; echo large >> .gitignore')
+    for (const _ of [1, 2]) {
+      await run(':', { sync: { limitBytes: 1000 } })
+      expect(unsaved()).toMatchObject([{ paths: ['large'] }])
+    }
+  })
+
   it('leaves a later fetch the files that it excludes and could not copy', async () => {
     await back('mkdir docs; seq 999 > docs/large; touch private', { during: () => interrupted, sync: { excludes: ['private'] } })
     await run(':', { sync: { excludes: ['private', 'docs'], limitBytes: 1000 } })
@@ -204,8 +214,9 @@ describe('the first sync after an unfinished --sync-back', () => {
     expect([sh(root, 'tar -xOf home.data/replaced/*/changed/.leasehold-tree/*.tar | wc -l').trim(), unsaved()]).toEqual(['999', []])
   })
 
-  it('copies the other files if one is unreadable', async () => {
+  it.each(['', 'locked'])('copies the other files if one is unreadable, while %j is ignored', async (ignored) => {
     await back('touch locked; echo edit | tee a b new', { during: () => interrupted })
+    home(`echo ${ignored} >> .gitignore`)
     const script = 'case "$*" in *./locked*) echo Permission denied >&2; exit 1 ;; esac'
     writeFileSync(join(root, 'cat'), `#!/bin/sh\n${script}\nPATH=\${PATH#*:}\nexec cat "$@"`, { mode: 0o755 })
     expect([Object.keys(copyIn(await run(':'))).length, unsaved()]).toMatchObject([4, [{ paths: ['locked'] }]])
@@ -222,7 +233,26 @@ describe('the first sync after an unfinished --sync-back', () => {
 it('copies the edited files of a failed download before a sync replaces them', async () => {
   await run('echo result | tee a b src/c')
   addUnsaved({ kind: 'download', paths: ['./a', 's*/'] })
-  expect(copyIn(await run(':'))).toEqual({ 'changed/a': 'result\n', 'changed/src/c': 'result\n' })
+  expect([copyIn(await run(':')), unsaved().length]).toEqual([{ 'changed/a': 'result\n', 'changed/src/c': 'result\n' }, 1])
+})
+
+it('keeps an entry for the archive of a result that is too large to copy', async () => {
+  const archive = '.leasehold-tree/replaced-1.tar'
+  await run('seq 999 > src/c')
+  addUnsaved({ kind: 'download', paths: ['src/**'] })
+  expect((await run(':', { sync: { limitBytes: 1000 } })).said).toContain(`Copy them with "leasehold cp box:${archive} `)
+  expect([inBox(`tar -xOf ${archive} | wc -l`).trim(), unsaved().map(({ paths }) => paths)]).toEqual(['999', [['src/**'], [archive]]])
+})
+
+it.each([
+  ['/w/dist/.hidden', '/w/dist/**', true],
+  ['/w/src/deep/c', '/w/s*', true],
+  ['/w/src-old/c', '/w/src', false],
+  ['/w/src', '/w/src/*', false],
+  ['/w/.leasehold-tree/replaced-1.tar', '/w', false],
+  ['/w/.leasehold-tree/replaced-1.tar', '/w/.leasehold-tree', true],
+])('%s is in a download of %s: %s', (path, source, wanted) => {
+  expect(isInDownload(path, source)).toBe(wanted)
 })
 
 describe('a command whose client has gone', () => {

@@ -39,6 +39,18 @@ withDocker('unsaved results', () =>
       expect(await boxes()).toEqual({})
     })
 
+    it.runIf(mode === 'direct')('include the archive of a replaced result, which a copy of the working folder leaves out', async () => {
+      const { cli, ok, home, unsaved, claims } = await openWorkTree(mode)
+      home('mkdir to to/code; touch to/code/obstacle')
+      expect((await cli('run --download code --download-to to -- seq 999 > code')).status).toBe(125)
+      const [id] = claims.ids()
+      const [, copy] = /Copy them with "leasehold (cp [^"]+)"/.exec((await ok('run --sync-limit 1KB -- true')).err)
+      await ok(`cp ${id}:. all`, 'b')
+      expect(await cli('stop --reuse .')).toMatchObject({ status: 2, err: expect.stringContaining('replaced-1.tar') })
+      await ok(copy)
+      expect([home(`tar -xOf ${copy.split(' ').at(-1)}/replaced-1.tar | wc -l`).trim(), unsaved()]).toEqual(['999', []])
+    })
+
     it.runIf(mode === 'direct')('include both records of version 0.4, which a copy from the stopped box ends', async () => {
       const { ok, claims, unsaved, reboot } = await openWorkTree(mode)
       await ok('run -- true')

@@ -9,7 +9,7 @@ import { findOnBox, type Found, packOnBox } from './download-steps.ts'
 import type { Shell } from '../script.ts'
 import { type Delivery, protectDestination, type Protection } from '../tree/protect.ts'
 import { isStaged } from './merge.ts'
-import { isWithin, relativePath } from './paths.ts'
+import { isInState, isWithin, relativePath } from './paths.ts'
 import { afterChanges, someOf, type Transferred } from './report.ts'
 import { moveIntoPlace, nameChecker, withStage } from './stage.ts'
 import { type Unpacked, unpackInto } from './unpack.ts'
@@ -38,8 +38,6 @@ const checked = (found: readonly Found[], requests: readonly string[]): Found[] 
     return [{ ...one, path }]
   })
 }
-
-const isInState = (path: string): boolean => /(^|\/)\.leasehold-(tree|install)(\/|$)/.test(path)
 
 interface Saved {
   files: Set<string>

@@ -107,15 +107,17 @@ const matchedBy = async (
   return matches.flat()
 }
 
-/** Those of the paths that the tree's rules ignore, and one of the earlier rules did not. */
-export const newlyIgnored = async (tree: WorkTree, earlier: readonly IgnoreRules[], paths: readonly string[]): Promise<string[]> => {
-  if (earlier.length === 0 || paths.length === 0) return []
-  const current = ignoreRulesOf(tree)
-  const found: string[][] = []
-  for (const rules of earlier.filter((one) => !isDeepStrictEqual(one, current))) {
-    const wereIgnored = new Set(await matchedBy(tree, rules, paths))
-    const areIgnored = await matchedBy(tree, current, paths)
-    found.push(areIgnored.filter((path) => !wereIgnored.has(path)))
-  }
-  return found.flat()
+export interface RuleChange {
+  current: IgnoreRules
+  earlier: readonly IgnoreRules[]
+}
+
+/** Those of the paths that the current rules ignore, and one of the earlier rules did not. */
+export const newlyIgnored = async (tree: WorkTree, { current, earlier }: RuleChange, paths: readonly string[]): Promise<string[]> => {
+  const others = earlier.filter((rules) => !isDeepStrictEqual(rules, current))
+  if (others.length === 0) return []
+  const areIgnored = await matchedBy(tree, current, paths)
+  const wereIgnored: Set<string>[] = []
+  for (const rules of others) wereIgnored.push(new Set(await matchedBy(tree, rules, areIgnored)))
+  return areIgnored.filter((path) => wereIgnored.some((ignored) => !ignored.has(path)))
 }

@@ -12,13 +12,12 @@ import {
   type Signature,
   sizeOf,
 } from '../../model/repo/sync.ts'
-import type { IgnoreRules } from '../../model/repo/unsaved.ts'
 import { hashContent } from '../transfer/archive.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import type { LocalFile } from '../transfer/local-file.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isOwnPath, parseStat } from './box-list.ts'
-import { excludedBy, ignoredIn, ignoredInBox, isIgnorePath, newlyIgnored } from './ignore.ts'
+import { excludedBy, ignoredIn, ignoredInBox, isIgnorePath, newlyIgnored, type RuleChange } from './ignore.ts'
 import type { SyncSession } from './session.ts'
 
 const batchBytes = 16e6
@@ -169,8 +168,8 @@ const ignoreFilesIfEdited = (found: ReadonlyMap<string, Signature>, known: Known
 interface ListOptions {
   /** `skip` before a sync, which replaces them. */
   editedIgnoreFiles?: 'apply' | 'skip'
-  /** The listing includes what one of these did not ignore. */
-  earlierRules?: readonly IgnoreRules[]
+  /** The listing includes what one of the earlier rules did not ignore. */
+  rules?: RuleChange
 }
 
 /**
@@ -182,7 +181,7 @@ export const listTree = async (
   session: SyncSession,
   tree: WorkTree,
   known: Known,
-  { editedIgnoreFiles = 'apply', earlierRules = [] }: ListOptions = {},
+  { editedIgnoreFiles = 'apply', rules }: ListOptions = {},
 ): Promise<BoxTree> => {
   const { root, environment, excludes, absent } = tree
   const result: BoxTree = {
@@ -221,7 +220,7 @@ export const listTree = async (
       ignoredIn(root, environment, names),
       excludedBy(excludes, environment, names),
     ])
-    const stillListed = new Set(await newlyIgnored(tree, earlierRules, byTree.flat()))
+    const stillListed = new Set(rules ? await newlyIgnored(tree, rules, byTree.flat()) : [])
     for (const name of [...byBox, ...byTree.flat().filter((one) => !stillListed.has(one))]) result.ignored.add(name.replace(/\/$/, ''))
     const wanted = unknown.filter(([path]) => !result.ignored.has(path))
     for (const [path, signature] of wanted) {

@@ -20,13 +20,21 @@ export const writerInto =
 export const saveDeletions = (folder: string, paths: readonly string[]): void =>
   writeFileSync(join(folder, 'deleted.txt'), paths.map((path) => `${path}\n`).join(''))
 
-/** Saves the smallest files first. @returns those without a copy, and a sentence that names them and the folder */
+export interface SavedFiles {
+  /** A sentence that names the folder and the files without a copy. */
+  text: string
+  missing: string[]
+  /** Those of `missing` that exceed the limit by themselves. */
+  tooLarge: string[]
+}
+
+/** Saves the smallest files first. */
 export const saveFiles = async (
   session: SyncSession,
   files: ReadonlyMap<string, Signature>,
   folder: string,
   limitBytes: number,
-): Promise<{ text: string; missing: string[] }> => {
+): Promise<SavedFiles> => {
   const fitting = new Map<string, Signature>()
   let bytes = 0
   for (const [path, signature] of [...files].toSorted(([, a], [, b]) => sizeOf(a) - sizeOf(b))) {
@@ -37,7 +45,8 @@ export const saveFiles = async (
   const whyNot = (path: string): string =>
     fitting.has(path) ? (problem ?? 'not a regular file') : `above the limit of ${byteSize(limitBytes)}`
   const missing = [...files.keys()].filter((path) => !hashes.has(path))
+  const tooLarge = missing.filter((path) => sizeOf(files.get(path) ?? '') > limitBytes)
   const names = someOf(missing.map((path) => `${path} (${whyNot(path)})`))
-  if (missing.length > 0 && hashes.size === 0) return { text: `No copy was saved of ${names}`, missing }
-  return { text: `A copy is saved for a week in ${folder}${missing.length === 0 ? '' : `, except of ${names}`}`, missing }
+  if (missing.length > 0 && hashes.size === 0) return { text: `No copy was saved of ${names}`, missing, tooLarge }
+  return { text: `A copy is saved for a week in ${folder}${missing.length === 0 ? '' : `, except of ${names}`}`, missing, tooLarge }
 }

@@ -1,6 +1,13 @@
 /** A sync first copies the unsaved results that it would replace out of the box, and ends the entry of an unfinished `--sync-back`. */
 import { isLink, isRegular, type Signature } from '../../model/repo/sync.ts'
-import { afterSync, type IgnoreRules, mayHaveCreated, type UnsavedEdits, wholeTree } from '../../model/repo/unsaved.ts'
+import {
+  afterSync,
+  type IgnoreRules,
+  isIgnoringDeliberate,
+  mayHaveCreated,
+  type UnsavedEdits,
+  wholeTree,
+} from '../../model/repo/unsaved.ts'
 import { someOf } from '../transfer/report.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
@@ -10,7 +17,7 @@ import { isOwnPath } from './box-list.ts'
 import { ignoredIn, ignoreRulesOf, isIgnorePath } from './ignore.ts'
 import { listTree, readFiles } from './read-box.ts'
 import { saveNewCommits } from './save-commits.ts'
-import { saveDeletions, saveFiles } from './save-files.ts'
+import { type SavedFiles, saveDeletions, saveFiles } from './save-files.ts'
 import type { Turn } from './turn.ts'
 import { copyFailedDownloads } from './unsaved-downloads.ts'
 import { copyUnsavedAdvice, isEditsEntry } from './unsaved-edits.ts'
@@ -20,6 +27,8 @@ export interface Replaced extends BoxEdits {
   signatures: ReadonlyMap<string, Signature | null>
   /** Where the box will keep the edited files. */
   archive: string | undefined
+  /** The branch that the sync sends. */
+  branch: string
 }
 
 interface Created {
@@ -32,10 +41,10 @@ interface Created {
 const withSignatures = (paths: readonly string[], { signatures }: Replaced): [string, Signature][] =>
   paths.map((path) => [path, signatures.get(path) ?? ''])
 
-/** The tree's rules, as a command has edited them in the box. */
-const rulesInBox = async ({ session }: Turn, tree: WorkTree, replaced: Replaced): Promise<IgnoreRules> => {
-  const rules = ignoreRulesOf(tree)
-  const files = new Map(rules.files.filter(([path]) => !replaced.deleted.includes(path)))
+/** The tree's rules, as a command has edited them in the box. An ignore file that cannot be read ignores nothing. */
+const rulesInBox = async ({ session }: Turn, rules: IgnoreRules, replaced: Replaced): Promise<IgnoreRules> => {
+  const changed = new Set([...replaced.edited, ...replaced.deleted])
+  const files = new Map(rules.files.filter(([path]) => !changed.has(path)))
   const edited = withSignatures(replaced.edited.filter(isIgnorePath), replaced)
   await readFiles(session, edited, (path, content) => files.set(path, content.toString()))
   return { ...rules, files: [...files] }
@@ -45,8 +54,9 @@ const findCreated = async (turn: Turn, tree: WorkTree, unfinished: readonly Unsa
   const { session, record } = turn
   if (unfinished.length === 0) return { files: new Map(), repositories: [], problem: null }
   const isRunning = (await session.facts).commands.some(({ kind }) => kind === 'returning')
-  const earlierRules = [...unfinished.flatMap(({ rules }) => rules ?? []), await rulesInBox(turn, tree, replaced)]
-  const box = await listTree(session, tree, record.sent, { earlierRules })
+  const current = ignoreRulesOf(tree)
+  const earlier = [...unfinished.flatMap(({ rules }) => rules ?? []), await rulesInBox(turn, current, replaced)]
+  const box = await listTree(session, tree, record.sent, { rules: { current, earlier } })
   const archives = new Map<string, Signature | null>()
   await session.list(unfinished.flatMap(({ paths = [] }) => paths).filter(isOwnPath), new Map(), archives)
   const installed = new Map(record.installedFiles)
@@ -64,35 +74,30 @@ const findCreated = async (turn: Turn, tree: WorkTree, unfinished: readonly Unsa
   }
 }
 
-/** @returns the paths in the box of which there is no copy */
-const copyResults = async ({ session, pairing }: Turn, created: Created['files'], replaced: Replaced): Promise<string[]> => {
+/** @returns the paths in the box of which there is no copy, and the new files among them that are too large */
+const copyResults = async (
+  { session, pairing }: Turn,
+  created: Created['files'],
+  replaced: Replaced,
+): Promise<Omit<SavedFiles, 'text'>> => {
   const { edited, deleted, archive } = replaced
   const names = [...edited, ...deleted.map((path) => `${path} (deleted)`), ...created.keys()]
-  if (names.length === 0) return []
+  if (names.length === 0) return { missing: [], tooLarge: [] }
   const folder = newBackupFolder(pairing.keeping.backups)
   saveDeletions(folder, deleted)
   const files = new Map([...created, ...withSignatures(edited, replaced)])
-  const { text, missing } = await saveFiles(session, files, folder, pairing.limitBytes ?? defaultLimitBytes)
+  const { text, missing, tooLarge } = await saveFiles(session, files, folder, pairing.limitBytes ?? defaultLimitBytes)
   pairing.warn(`an unfinished --sync-back left these changes in the box, which were not applied here: ${someOf(names)}. ${text}`)
-  return [...new Set(missing.map((path) => (created.has(path) ? path : (archive ?? path))))]
-}
-
-/** Ignoring a file is how a user drops one that is too large to return, but only among that checkout's own results. */
-const withoutIgnored = async (
-  { pairing }: Turn,
-  tree: WorkTree,
-  unfinished: readonly UnsavedEdits[],
-  paths: string[],
-): Promise<string[]> => {
-  if (unfinished.some(({ checkout }) => checkout !== pairing.checkout)) return paths
-  const ignored = new Set(await ignoredIn(tree.root, tree.environment, paths))
-  return paths.filter((path) => isOwnPath(path) || !ignored.has(path))
+  return {
+    missing: [...new Set(missing.map((path) => (created.has(path) ? path : (archive ?? path))))],
+    tooLarge: tooLarge.filter((path) => created.has(path) && !isOwnPath(path)),
+  }
 }
 
 /** Call it before the box changes. The edits of a `--sync-back` whose client lives are copied too, but its entry is left to that client. */
 export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Replaced): Promise<void> => {
-  const { unsaved, keeping, slug, warn } = turn.pairing
-  await copyFailedDownloads(turn, withSignatures(replaced.edited, replaced))
+  const { unsaved, checkout, keeping, slug, warn } = turn.pairing
+  if (replaced.archive !== undefined) await copyFailedDownloads(turn, withSignatures(replaced.edited, replaced), replaced.archive)
   const entries = unsaved.list().filter(isEditsEntry)
   if (entries.length === 0) return
   // A partial sync has not seen all the edits.
@@ -104,7 +109,9 @@ export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Rep
     const withCommits = new Set([...repositories, ...(replaced.hasCommits ? ['.git'] : [])])
     for (const text of await saveNewCommits(turn, tree, withCommits, keeping)) warn(text)
     const uncopied = await copyResults(turn, files, replaced)
-    const missing = await withoutIgnored(turn, tree, unfinished, uncopied)
+    const mayDrop = isIgnoringDeliberate(unfinished, turn.record, { checkout, branch: replaced.branch })
+    const dropped = new Set(mayDrop ? await ignoredIn(tree.root, tree.environment, uncopied.tooLarge) : [])
+    const missing = uncopied.missing.filter((path) => !dropped.has(path))
     left.push(...(problem === null ? missing : [wholeTree, ...missing.filter(isOwnPath)]))
     if (unfinished.length > 0 && left.length > 0)
       warn(

@@ -96,7 +96,8 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const own = (by.kind === 'before-run' ? undefined : by.synced) ?? record
   // The library has no lock since its sync, so another fetch may have advanced the stored record.
   const synced = !run && checkBase(own, record).kind === 'current' ? record : own
-  const earlier = run ? [] : (await abandonedEdits(pairing)).map(({ result }) => result)
+  const entries = run ? [] : await abandonedEdits(pairing)
+  const earlier = entries.map(({ result }) => result)
   const [tree, facts] = await Promise.all([options.readTree(excludesForFetch(own.excludes, earlier)), session.facts])
   const owner = editsBelongTo(own, facts.history, options.wasAlone === true)
   if (owner !== 'caller') {
@@ -106,8 +107,7 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   if (by.kind === 'before-run') await checkAbandoned(turn, by.run)
   const isStillRunning = by.kind === 'fetch' && (await warnOfRunning(turn))
   // Without an entry, nothing would protect the edits after a conflict or a crash.
-  if (!run) pairing.unsaved.add(newEdits(pairing, tree))
-  const entries = run ? [] : await abandonedEdits(pairing)
+  if (!run) entries.push(pairing.unsaved.add(newEdits(pairing, tree)))
   const unfinished = entries.map(({ result }) => result)
   const copy = unfinished.find(({ base }) => base !== undefined)?.base
   const base = synced === record && copy !== undefined ? parseRecord(copy) : synced

@@ -1,24 +1,32 @@
 /** A sync copies the files of a failed download before it replaces them, because a later `cp` would bring the synced version. */
 import { posix } from 'node:path'
-import { foldersOf, type Signature } from '../../model/repo/sync.ts'
-import { pathsToDownload, wholeTree } from '../../model/repo/unsaved.ts'
+import type { Signature } from '../../model/repo/sync.ts'
+import { pathsToDownload } from '../../model/repo/unsaved.ts'
+import { isInDownload } from '../transfer/paths.ts'
 import { someOf } from '../transfer/report.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import { newBackupFolder } from './backup.ts'
 import { saveFiles } from './save-files.ts'
 import type { Turn } from './turn.ts'
+import { copyUnsavedAdvice } from './unsaved-edits.ts'
 
-/** @param source a path or pattern of a download */
-const isInDownload = (file: string, source: string): boolean => {
-  const plain = posix.normalize(source).replace(/\/$/, '')
-  return [file, ...foldersOf([file]), wholeTree].some((path) => path === plain || posix.matchesGlob(path, plain))
-}
+const fromRoot = (path: string): string => posix.resolve('/', path)
 
-export const copyFailedDownloads = async ({ session, pairing }: Turn, edited: readonly [string, Signature][]): Promise<void> => {
-  if (edited.length === 0) return
+/** @param archive where the box will keep the edited files. It becomes an unsaved result if one of them cannot be copied. */
+export const copyFailedDownloads = async (
+  { session, pairing }: Turn,
+  edited: readonly [string, Signature][],
+  archive: string,
+): Promise<void> => {
   const sources = (await pairing.unsaved.abandoned()).flatMap(({ result }) => pathsToDownload(result))
-  const files = new Map(edited.filter(([path]) => sources.some((source) => isInDownload(path, source))))
+  const files = new Map(edited.filter(([path]) => sources.some((source) => isInDownload(fromRoot(path), fromRoot(source)))))
   if (files.size === 0) return
-  const { text } = await saveFiles(session, files, newBackupFolder(pairing.keeping.backups), pairing.limitBytes ?? defaultLimitBytes)
-  pairing.warn(`this sync replaces results that a download did not save: ${someOf([...files.keys()])}. ${text}`)
+  const folder = newBackupFolder(pairing.keeping.backups)
+  const { text, missing } = await saveFiles(session, files, folder, pairing.limitBytes ?? defaultLimitBytes)
+  const sentences = [`this sync replaces results that a download did not save: ${someOf([...files.keys()])}`, text]
+  if (missing.length > 0) {
+    pairing.unsaved.add({ kind: 'download', paths: [archive] })
+    sentences.push(copyUnsavedAdvice(pairing.slug, [archive]))
+  }
+  pairing.warn(sentences.join('. '))
 }

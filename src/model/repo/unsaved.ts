@@ -79,6 +79,21 @@ export const afterFetch = (
 export const afterSync = (edits: UnsavedEdits, paths: string[]): UnsavedEdits | null =>
   edits.state === 'conflict' || paths.length === 0 ? null : { ...edits, state: 'reported', paths, base: undefined, branch: undefined }
 
+/**
+ * Ignoring a file is how a user drops a result that is too large to return. The rules of another checkout or branch do not count.
+ * @param last the checkout's record before this sync
+ */
+export const isIgnoringDeliberate = (
+  unfinished: readonly UnsavedEdits[],
+  last: { head?: { branch: string }; switches?: number },
+  current: { checkout: string; branch: string },
+): boolean => {
+  if (last.head?.branch !== current.branch) return false
+  // An entry that has outlasted a sync may be that of any branch which the box has served.
+  const hasOneBranch = (last.switches ?? 0) === 0
+  return unfinished.every(({ checkout, state }) => checkout === current.checkout && (hasOneBranch || state === 'unfinished'))
+}
+
 /** The last sync's patterns, without those that would hide results of an earlier command. */
 export const excludesForFetch = (synced: readonly string[], unfinished: readonly UnsavedEdits[]): string[] =>
   synced.filter((pattern) => pattern.startsWith('!') || unfinished.every(({ rules }) => rules?.excludes.includes(pattern) ?? true))
