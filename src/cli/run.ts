@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { hasCode } from '../box/errors.ts'
 import { checkSync, type SyncOptions } from '../box/transfer/sync-options.ts'
 import { newDownloadFolder } from '../box/tree/pairing.ts'
+import { ApiError } from '../client/errors.ts'
 import { hasEnded } from '../client/leases.ts'
 import { leaveIdle } from '../leasing/handle.ts'
 import type { Holder } from '../leasing/holder.ts'
@@ -121,6 +122,8 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
       cli.say(`"${first}" ran as a program; for the job of that name, use "leasehold run --job ${first}"`)
     return status
   } catch (error) {
+    // The error advises a new run, whose sync would replace the edits of an unfinished --sync-back.
+    if (options.sync && error instanceof ApiError && error.code === 'lease_expired') await reportEarlierEdits(holder)
     return error instanceof Interrupted ? signalStatus(error.signal) : ownFailure(error)
   } finally {
     interrupts.close()

@@ -53,12 +53,13 @@ withEachEngine('waking', () =>
     })
 
     it('is offered for a retry of --sync-back only while it can start', async () => {
-      const { cloudID, docker, cli, ok, pass, begin } = await open()
+      const { cloudID, slug, docker, cli, ok, pass, begin } = await open()
       await (await begin('--sync-back')).kill()
       // Ends the grace period of the killed run.
       await ok('run --no-sync -- true')
       await pass(2 * day)
-      expect((await cli('stop --reuse .')).err).toContain('Retry with "leasehold run --reuse . --sync-back"')
+      for (const line of ['stop --reuse .', `run --id ${slug} --sync-back`])
+        expect((await cli(line)).err).toContain('Retry with "leasehold run --reuse . --sync-back"')
       await ok('hold add . --reason evidence')
       expect((await cli('stop --reuse .')).err).toContain('bring home. Copy its files')
       await ok('hold remove .')

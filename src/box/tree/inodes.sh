@@ -16,8 +16,9 @@ end_watch() { [ "$role" != watcher ] || { rm -f "$links/run.$$"; forget_links; }
 
 # Prints those of the given fdinfo files that list an inotify watch on one of the paths on stdin.
 watchers_among() {
+  [ $# != 0 ] || return 0
   xargs -0 stat -c %i | xargs printf ' ino:%x \n' > "$stage/patterns"
-  [ $# = 0 ] || grep -lFf "$stage/patterns" "$@"
+  grep -lFf "$stage/patterns" "$@"
 }
 
 # The list `inodes` has pairs of a path and a name for its new link, which starts with a hash of the path and a hyphen.
