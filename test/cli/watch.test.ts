@@ -8,7 +8,6 @@ import { ApiError } from '../../src/client/errors.ts'
 import { forAllBranches, treeName } from '../../src/model/lease/tree-name.ts'
 import { scratchFolder } from '../support/git.ts'
 import { patience, until } from '../support/until.ts'
-import { startProgram } from './boxes/box.ts'
 import { filesIn, sh } from './boxes/checkout.ts'
 import { localBox } from './boxes/local.ts'
 import { interrupted, runnerAt, standInLease, syncSeeds } from './boxes/runner.ts'
@@ -95,44 +94,26 @@ it("shows each edit to a watcher of a file's first inode, also in another run's 
     await runnerAt(folder, lease, box).run(':')
     await until(() => seen.includes('paused\n'), 'the watcher sees the sync')
     watcher.close()
-    expect(Number(inBox('ls .leasehold-tree/watched | wc -l'))).toBeLessThanOrEqual(101)
+    expect(Number(inBox('ls .leasehold-tree/watched/node_modules | wc -l'))).toBeLessThanOrEqual(100)
   })
   expect(ran.status).toBe(0)
 })
 
-describe("a watcher of a file and its folder, like Vite's", () => {
-  const watchBoth = (path) => {
+it('shows each edit to a recursive watcher, and pauses between link and rename only for a watched file', async () => {
+  const logPause = `[ "$1" != 0.15 ] || echo $(stat -c %h src/b) $(cat src/b) >> ${root}/pauses`
+  fs.writeFileSync(join(root, 'sleep'), `#!/bin/sh\n${logPause}\nPATH=\${PATH#*:}\nexec sleep "$@"`, { mode: 0o755 })
+  const ran = await watch(async () => {
+    home('echo unwatched > src/b')
+    await has('src/b', 'unwatched')
     const seen = []
-    const watchers = [path, dirname(path)].map((one) => fs.watch(join(there, one), () => seen.push(inBox(`cat ${path}`))))
-    onTestFinished(() => watchers.forEach((watcher) => watcher.close()))
-    return seen
-  }
-  const links = () => inBox('ls .leasehold-tree/watched | grep -vc ^run || :').trim()
-
-  it.each(['a', 'src/b'])('gets no link of %s, whose event could hide the edit', async (path) => {
-    const ran = await watch(async () => {
-      const seen = watchBoth(path)
-      home(`echo edited > ${path}`)
-      await until(() => seen.includes('edited\n'), 'the watcher sees the edit')
-      expect(links()).toBe('0')
-    })
-    expect(ran.status).toBe(0)
+    const watcher = fs.watch(join(there, 'src'), { recursive: true }, () => seen.push(inBox('cat src/b')))
+    onTestFinished(() => watcher.close())
+    for (const text of ['first', 'the second']) {
+      home(`echo ${text} > src/b`)
+      await until(() => seen.includes(`${text}\n`), `the watcher sees ${text}`)
+    }
   })
-
-  it('leaves a link for another program that watches only the file', async () => {
-    const ran = await watch(async () => {
-      const script = "fs.watch('a', () => console.log(fs.readFileSync('a', 'utf8'))); console.log('ready')"
-      const other = startProgram([process.execPath, '-e', script], { cwd: there })
-      onTestFinished(() => void other.child.kill())
-      await other.printed('ready')
-      const seen = watchBoth('a')
-      for (const text of ['first', 'the second', 'and a third one']) {
-        home(`echo ${text} > a`)
-        await Promise.all([other.printed(text), until(() => seen.includes(`${text}\n`), `the watcher sees ${text}`)])
-      }
-    })
-    expect(ran.status).toBe(0)
-  })
+  expect([ran.status, sh(root, 'head -n 1 pauses')]).toEqual([0, '2 unwatched\n'])
 })
 
 describe('a switch of branch', () => {

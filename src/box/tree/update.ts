@@ -2,7 +2,7 @@
 import { hex } from '../../lib/ids.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { type SyncEvent, withEvent } from '../../model/repo/sharing.ts'
-import { noSteps, parentOf, type Sent, type Signature, type SyncSteps } from '../../model/repo/sync.ts'
+import { noSteps, type Sent, type Signature, type SyncSteps } from '../../model/repo/sync.ts'
 import { endOfArchive, folderEntry, textEntry } from '../transfer/archive.ts'
 import { type BoxList, historyLine, listEntry, parseList, stateFolder } from './box-list.ts'
 import type { SyncRecord } from './record.ts'
@@ -45,7 +45,7 @@ export interface Update {
 }
 
 /** A path, and the name under which `inodes.sh` keeps its present inode. */
-const inodeLink = (path: string): string => `./${path}\0${sha256(path).slice(0, 16)}-${hex(4)}\0`
+const inodeLink = (path: string): string[] => (path.startsWith('.git/') ? [] : [`./${path}\0${sha256(path).slice(0, 16)}-${hex(4)}\0`])
 
 /** Ends the turn, and brings `record` up to date in memory. @returns null if a file changed after it was listed */
 export const updateBox = async (session: SyncSession, record: SyncRecord, update: Update): Promise<Applied | null> => {
@@ -78,11 +78,7 @@ export const updateBox = async (session: SyncSession, record: SyncRecord, update
     yield textEntry('entry', listEntry(rows, record.sent))
     yield textEntry('placed', nameList([...send, ...touch]))
     if (changedFiles) yield text('changes', [])
-    if (facts.isWatched && changedFiles) {
-      const paths = [...send, ...remove].filter((path) => !path.startsWith('.git/'))
-      yield text('inodes', paths.map(inodeLink))
-      yield textEntry('parents', nameList([...new Set(paths.map(parentOf))]))
-    }
+    if (facts.isWatched && changedFiles) yield text('inodes', [...send, ...remove].flatMap(inodeLink))
     if (save) yield textEntry('save', nameList(save.paths))
     if (targets.length > 0) {
       yield textEntry('targets', nameList(targets.map(([path]) => path)))
