@@ -55,10 +55,10 @@ const requireFolder = async (use: Use, signal: AbortSignal): Promise<void> => {
 }
 
 /** Says which edits may exist only in the box, and how to get them. A conflict has a copy at home. */
-const describeUnreturned = async ({ handle: { holder, lease }, lastSyncBack }: Use): Promise<string[]> => {
+const describeUnreturned = async ({ handle: { holder, lease }, syncBackFailure }: Use): Promise<string[]> => {
   const entries = (await unsavedOf(holder, lease).abandoned()).filter(isEditsEntry)
   const edits = entries.map(({ result }) => result).filter(({ state }) => state !== 'conflict')
-  if (edits.length === 0 && lastSyncBack === 'threw') return [fetchAdvice(holder, lease)]
+  if (edits.length === 0 && syncBackFailure === 'unrecorded') return [fetchAdvice(holder, lease)]
   return unreturnedTexts(holder, lease, edits)
 }
 
@@ -74,7 +74,7 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     variables: opening.variables,
     replacements: watchReplacements(inUse.connection, inUse.ended),
     calls: 0,
-    lastSyncBack: 'none',
+    syncBackFailure: 'none',
     call(signal, code, work) {
       use.calls += 1
       return inUse.call(signal, work).catch((error: unknown) => {
@@ -167,7 +167,7 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
         await release({ ifInUse: 'leave' })
         return
       }
-      use.context.reporter.warn(`lease ${lease.id} was not released, because syncBack did not finish. ${unreturned.join('. ')}`)
+      use.context.reporter.warn(`lease ${lease.id} was not released, because it may have unsaved edits. ${unreturned.join('. ')}`)
       await box.detach()
     },
   }

@@ -86,17 +86,19 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
     checkKeys(options, ['folder', 'signal'])
     const folder = resolve(checkPath('folder', options.folder ?? use.synced?.folder ?? '.'))
     const own = use.synced && repositoryRoot(use.synced.folder) === repositoryRoot(folder) ? use.synced : undefined
-    if (own) use.lastSyncBack = 'threw'
+    if (own) use.syncBackFailure = 'unrecorded'
+    const onRecorded = (): void => {
+      use.syncBackFailure = 'none'
+    }
     return await use.call(options.signal, 'transfer_failed', async (signal) => {
       const settings = own?.settings ?? { git: false, limitBytes: (await readDefaults(use, folder)).defaults.syncLimit }
       const returned = await syncBack({ ...use.context, folder }, use.connection, {
-        by: { kind: 'fetch', synced: own?.record },
+        by: { kind: 'fetch', synced: own?.record, onRecorded },
         sync: settings,
         wasAlone: use.handle.isOwn,
         signal,
       })
       if ('refusal' in returned) throw new BoxError('transfer_failed', `nothing was synced back: ${returned.refusal}. ${byHand}`)
-      use.lastSyncBack = 'returned'
       await restoreIdleTimeout(use.context, use.connection.lease)
       const { written, deleted, conflicts, savedTo, notReturned, backups, summary } = returned
       return { written, deleted, conflicts, savedTo, notReturned, backups, message: summary }

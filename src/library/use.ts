@@ -19,8 +19,8 @@ export interface Use {
   variables: Record<string, string>
   /** The last sync to a remote box. */
   synced?: { folder: string; settings: SyncOptions; record: SyncRecord }
-  /** How the last `syncBack` after a sync ended. One that throws, as on a full disk, may leave no entry among the unsaved results. */
-  lastSyncBack: 'none' | 'returned' | 'threw'
+  /** `unrecorded`: the last `syncBack` after a sync threw before it had an entry among the unsaved results, as on a full disk. */
+  syncBackFailure: 'none' | 'unrecorded'
   replacements: Replacements
   /** How many of the caller's calls have started, the current one included. */
   calls: number

@@ -233,7 +233,8 @@ describe('the first sync after an unfinished --sync-back', () => {
 it('copies the edited files of a failed download before a sync replaces them', async () => {
   await run('echo result | tee a b src/c')
   addUnsaved({ kind: 'download', paths: ['./a', 's*/'] })
-  expect([copyIn(await run(':')), unsaved().length]).toEqual([{ 'changed/a': 'result\n', 'changed/src/c': 'result\n' }, 1])
+  expect(copyIn(await run(':'))).toEqual({ 'changed/a': 'result\n', 'changed/src/c': 'result\n' })
+  expect(unsaved()).toMatchObject([{ paths: ['s*/'] }])
 })
 
 it('keeps an entry for the archive of a result that is too large to copy', async () => {
@@ -242,6 +243,24 @@ it('keeps an entry for the archive of a result that is too large to copy', async
   addUnsaved({ kind: 'download', paths: ['src/**'] })
   expect((await run(':', { sync: { limitBytes: 1000 } })).said).toContain(`Copy them with "leasehold cp box:${archive} `)
   expect([inBox(`tar -xOf ${archive} | wc -l`).trim(), unsaved().map(({ paths }) => paths)]).toEqual(['999', [['src/**'], [archive]]])
+})
+
+it('deletes old archives to make room, except one that is an unsaved result', async () => {
+  await run('echo edit > a; cd .leasehold-tree; truncate -s 501MB replaced-1.tar replaced-2.tar')
+  addUnsaved({ kind: 'download', paths: ['.leasehold-tree/replaced-1.tar'] })
+  await run(':')
+  expect(inBox('cd .leasehold-tree; ls *.tar')).toBe('replaced-1.tar\nreplaced-3.tar\n')
+})
+
+it.each([
+  ['checkout -q other', 'failed', { report: '' }],
+  ['checkout -qb new', 'saved', undefined],
+])('a fetch after "git %s", which ignores an unfinished --sync-back\'s file, has %s', async (command, state, copy) => {
+  await back('touch report', { during: () => interrupted })
+  home(`git ${command}; echo report >> .gitignore`)
+  const fetched = await fetch()
+  const folder = /a week in (\S+),/.exec(fetched.said)?.[1]
+  expect([fetched.state, folder && filesIn(folder), existsSync(join(root, 'home/report'))]).toEqual([state, copy, false])
 })
 
 it.each([

@@ -104,18 +104,19 @@ const onDockerOnly = {
     write({ '.leasehold.yml': 'syncLimit: 1KB' })
     const warnings = []
     const onWarning = (warning) => warnings.push(String(warning))
-    const useBox = async (script) => {
+    const useBox = async (script, signal) => {
       const box = await openBox({ ...options, onWarning })
       await box.sync()
       await box.exec(['sh', '-ec', script])
-      await box.syncBack().catch(() => {})
+      await box.syncBack({ signal }).catch(() => {})
       await box[Symbol.asyncDispose]()
       return box.id
     }
     const [saved, failed] = [await useBox('touch small'), await useBox('seq 999 > large')]
     expect([(await json('status', saved)).state, (await json('status', failed)).state]).toEqual(['released', 'active'])
     await (await attachBox(failed, { ...options, onWarning })).release()
-    expect(warnings).toEqual([expect.stringContaining('syncBack did not finish'), expect.stringContaining('has unsaved results')])
+    expect(warnings).toEqual([expect.stringContaining('may have unsaved edits'), expect.stringContaining('has unsaved results')])
+    expect((await json('status', await useBox('touch small', AbortSignal.abort()))).state).toBe('active')
   },
   async 'await using leaves a box with the edits of an unfinished --sync-back, until a sync has copied them'({
     options,

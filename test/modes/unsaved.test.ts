@@ -1,6 +1,7 @@
 /** The record of a box's unsaved results, with a coordinator and without. */
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { unsavedRecord } from '../../src/store/unsaved.ts'
 import { sh } from '../cli/boxes/checkout.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
 import { openWorkTree } from './work-tree-world.ts'
@@ -49,6 +50,10 @@ withDocker('unsaved results', () =>
       expect(await cli('stop --reuse .')).toMatchObject({ status: 2, err: expect.stringContaining('replaced-1.tar') })
       await ok(copy)
       expect([home(`tar -xOf ${copy.split(' ').at(-1)}/replaced-1.tar | wc -l`).trim(), unsaved()]).toEqual(['999', []])
+      // As after a sync that failed before it had made its archive.
+      unsavedRecord(claims.privateFiles(id).folder).add({ kind: 'download', paths: ['absent', '.leasehold-tree/replaced-2.tar'] })
+      for (const path of unsaved()[0].paths) expect((await cli(`cp ${id}:${path} .`)).status).toBe(1)
+      expect(unsaved()).toMatchObject([{ paths: ['absent'] }])
     })
 
     it.runIf(mode === 'direct')('include both records of version 0.4, which a copy from the stopped box ends', async () => {

@@ -3,6 +3,7 @@ import { shellWord } from '../../lib/shell-variables.ts'
 import { archiveLimits, archivesToDelete } from '../../model/repo/archives.ts'
 import { compareFile } from '../../model/repo/compare.ts'
 import { type Signature, sizeOf, type SyncSteps } from '../../model/repo/sync.ts'
+import { unsavedPaths } from '../../model/repo/unsaved.ts'
 import { hashOf } from '../transfer/archive.ts'
 import { someOf } from '../transfer/report.ts'
 import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
@@ -12,6 +13,7 @@ import { newCopyFolder } from './copy-advice.ts'
 import { listFolders, readFiles } from './read-box.ts'
 import type { SyncRecord } from './record.ts'
 import type { SyncSession } from './session.ts'
+import type { Turn } from './turn.ts'
 import type { Update } from './update.ts'
 
 export interface BoxEdits {
@@ -56,14 +58,11 @@ const syncBackHint = ". To bring a command's edits home, run it with --sync-back
 
 const archivePath = (number: number): string => `${stateFolder}/replaced-${number}.tar`
 
-/**
- * The install's changes are archived too, because another command may have made some of them at the same time.
- */
+/** The install's changes are archived too, because another command may have made some of them at the same time. */
 export const planArchive = async (
-  session: SyncSession,
+  { session, pairing: { slug, unsaved } }: Turn,
   { edited, deleted, installed, hasCommits }: BoxEdits,
   { replaced }: SyncSteps,
-  slug: string,
 ): Promise<{ save?: Update['save']; discard: string[]; warnings: string[]; notes: string[] }> => {
   const restored = `the sync restored files that were deleted in the box: ${someOf(deleted)}${edited.length === 0 ? syncBackHint : ''}`
   const warnings = deleted.length === 0 ? [] : [restored]
@@ -71,9 +70,10 @@ export const planArchive = async (
   if (paths.length === 0) return { discard: [], warnings, notes: [] }
   const { found, problem } = await listFolders(session, [stateFolder])
   if (problem !== null) throw new Error(`the edits in the box could not be saved, so nothing was changed: ${problem}`)
+  const needed = new Set(unsaved.list().flatMap(({ result }) => unsavedPaths(result)))
   const existing = [...found].flatMap(([path, signature]) => {
     const number = Number(/replaced-(\d{1,9})\.tar$/.exec(path)?.[1])
-    return Number.isNaN(number) ? [] : [{ number, bytes: sizeOf(signature) }]
+    return Number.isNaN(number) ? [] : [{ number, bytes: sizeOf(signature), isUnsaved: needed.has(path) }]
   })
   const number = Math.max(0, ...existing.map((one) => one.number)) + 1
   const archive = archivePath(number)

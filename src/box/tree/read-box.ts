@@ -169,7 +169,7 @@ interface ListOptions {
   /** `skip` before a sync, which replaces them. */
   editedIgnoreFiles?: 'apply' | 'skip'
   /** The listing includes what one of the earlier rules did not ignore. */
-  rules?: RuleChange
+  rules?: RuleChange | undefined
 }
 
 /**

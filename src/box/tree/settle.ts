@@ -1,13 +1,6 @@
 /** A sync first copies the unsaved results that it would replace out of the box, and ends the entry of an unfinished `--sync-back`. */
 import { isLink, isRegular, type Signature } from '../../model/repo/sync.ts'
-import {
-  afterSync,
-  type IgnoreRules,
-  isIgnoringDeliberate,
-  mayHaveCreated,
-  type UnsavedEdits,
-  wholeTree,
-} from '../../model/repo/unsaved.ts'
+import { afterSync, type IgnoreRules, mayHaveCreated, type UnsavedEdits, wholeTree } from '../../model/repo/unsaved.ts'
 import { someOf } from '../transfer/report.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
@@ -20,15 +13,13 @@ import { saveNewCommits } from './save-commits.ts'
 import { type SavedFiles, saveDeletions, saveFiles } from './save-files.ts'
 import type { Turn } from './turn.ts'
 import { copyFailedDownloads } from './unsaved-downloads.ts'
-import { copyUnsavedAdvice, isEditsEntry } from './unsaved-edits.ts'
+import { copyUnsavedAdvice, isEditsEntry, mayIgnoreResults } from './unsaved-edits.ts'
 
 /** What the sync is about to replace. */
 export interface Replaced extends BoxEdits {
   signatures: ReadonlyMap<string, Signature | null>
   /** Where the box will keep the edited files. */
   archive: string | undefined
-  /** The branch that the sync sends. */
-  branch: string
 }
 
 interface Created {
@@ -96,7 +87,7 @@ const copyResults = async (
 
 /** Call it before the box changes. The edits of a `--sync-back` whose client lives are copied too, but its entry is left to that client. */
 export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Replaced): Promise<void> => {
-  const { unsaved, checkout, keeping, slug, warn } = turn.pairing
+  const { unsaved, keeping, slug, warn } = turn.pairing
   if (replaced.archive !== undefined) await copyFailedDownloads(turn, withSignatures(replaced.edited, replaced), replaced.archive)
   const entries = unsaved.list().filter(isEditsEntry)
   if (entries.length === 0) return
@@ -109,7 +100,7 @@ export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Rep
     const withCommits = new Set([...repositories, ...(replaced.hasCommits ? ['.git'] : [])])
     for (const text of await saveNewCommits(turn, tree, withCommits, keeping)) warn(text)
     const uncopied = await copyResults(turn, files, replaced)
-    const mayDrop = isIgnoringDeliberate(unfinished, turn.record, { checkout, branch: replaced.branch })
+    const mayDrop = await mayIgnoreResults(turn.pairing, turn.record, tree, unfinished)
     const dropped = new Set(mayDrop ? await ignoredIn(tree.root, tree.environment, uncopied.tooLarge) : [])
     const missing = uncopied.missing.filter((path) => !dropped.has(path))
     left.push(...(problem === null ? missing : [wholeTree, ...missing.filter(isOwnPath)]))

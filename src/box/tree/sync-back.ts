@@ -4,12 +4,13 @@ import { checkBase } from '../../model/repo/return-check.ts'
 import type { Baseline } from '../../model/repo/returning.ts'
 import { editsBelongTo } from '../../model/repo/sharing.ts'
 import type { Sent } from '../../model/repo/sync.ts'
-import { afterFetch, excludesForFetch } from '../../model/repo/unsaved.ts'
+import { afterFetch, excludesForFetch, type UnsavedEdits, unsavedPaths, wholeTree } from '../../model/repo/unsaved.ts'
 import type { Shell } from '../script.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { checkAbandoned, findAbandoned, killAdvice } from './abandoned.ts'
 import type { Keeping } from './backup.ts'
 import { checkReturn, type ReturnFacts } from './check-return.ts'
+import { ignoreRulesOf, type RuleChange } from './ignore.ts'
 import { findOnlyInBox } from './only-in-box.ts'
 import { listTree } from './read-box.ts'
 import { parseRecord, type SyncRecord, writeRecord } from './record.ts'
@@ -18,7 +19,7 @@ import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
 import { saveNewCommits } from './save-commits.ts'
 import type { Run } from './session.ts'
 import { inTurn, type Pairing, type Turn } from './turn.ts'
-import { abandonedEdits, newEdits } from './unsaved-edits.ts'
+import { abandonedEdits, mayIgnoreResults, newEdits } from './unsaved-edits.ts'
 import { applyChanges, readList, recordChanges } from './update.ts'
 
 /** A run that returns the edits of its own command, and has the checkout's return lock. */
@@ -35,8 +36,8 @@ export interface OwnRun {
 /** All but a run return every edit, and end the checkout's unsaved entries. */
 export type Returner =
   | OwnRun
-  /** The library has `synced` after its own sync, but no lock since. */
-  | { kind: 'fetch'; synced?: SyncRecord | undefined }
+  /** The library has `synced` after its own sync, but no lock since. `onRecorded`: an entry protects the edits from now on. */
+  | { kind: 'fetch'; synced?: SyncRecord | undefined; onRecorded?: () => void }
   /** A run with `--id`, before its sync. */
   | { kind: 'before-run'; run: Run }
 
@@ -89,6 +90,17 @@ const warnOfRunning = async (turn: Turn): Promise<boolean> => {
   return isUnsaved
 }
 
+/** A fetch ends the entries for the whole tree, so another branch's ignore rules must not hide their files from it. */
+const rulesForFetch = async (
+  { record, pairing }: Turn,
+  tree: WorkTree,
+  earlier: readonly UnsavedEdits[],
+): Promise<RuleChange | undefined> => {
+  const ending = earlier.filter((edits) => unsavedPaths(edits).includes(wholeTree))
+  if (await mayIgnoreResults(pairing, record, tree, ending)) return undefined
+  return { current: ignoreRulesOf(tree), earlier: ending.flatMap(({ rules }) => rules ?? []) }
+}
+
 const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Returned | { refusal: string }> => {
   const { session, record, pairing } = turn
   const { by } = options
@@ -108,11 +120,13 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const isStillRunning = by.kind === 'fetch' && (await warnOfRunning(turn))
   // Without an entry, nothing would protect the edits after a conflict or a crash.
   if (!run) entries.push(pairing.unsaved.add(newEdits(pairing, tree)))
+  if (by.kind === 'fetch') by.onRecorded?.()
   const unfinished = entries.map(({ result }) => result)
   const copy = unfinished.find(({ base }) => base !== undefined)?.base
   const base = synced === record && copy !== undefined ? parseRecord(copy) : synced
   const listed = await readList(session, record)
-  const sides = { tree, box: await listTree(session, tree, base.sent), base, listed, baseline: run?.baseline }
+  const rules = await rulesForFetch(turn, tree, earlier)
+  const sides = { tree, box: await listTree(session, tree, base.sent, { rules }), base, listed, baseline: run?.baseline }
   const warnings = await saveNewCommits(turn, tree, sides.box.repositories, options)
   const checked: ReturnFacts = { tree, synced, stored: record, edits: run ? 'run' : 'earlier', unfinished }
   const { rows, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })

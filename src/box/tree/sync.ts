@@ -89,10 +89,10 @@ const noteReplacement = ({ record, pairing }: Turn, { edited, deleted }: BoxEdit
   writeRecord(pairing.record, { ...readRecord(pairing.record), replacements: record.replacements })
 }
 
-const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, steps: Steps, { branch }: Head): ReturnType<typeof planArchive> => {
+const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, steps: Steps): ReturnType<typeof planArchive> => {
   const edits = await findBoxEdits(turn.session, tree, turn.record, steps)
-  const archive = await planArchive(turn.session, edits, steps, turn.pairing.slug)
-  await settleUnfinished(turn, tree, { ...edits, signatures: steps.replaced, archive: archive.save?.archive, branch })
+  const archive = await planArchive(turn, edits, steps)
+  await settleUnfinished(turn, tree, { ...edits, signatures: steps.replaced, archive: archive.save?.archive })
   noteReplacement(turn, edits, archive.save?.archive)
   const undone = [...edits.edited, ...edits.deleted]
   const { installRecord } = await turn.session.facts
@@ -170,7 +170,7 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
 
   const aboutAbandoned = pairing.partial ? [] : await checkAbandoned(turn, run)
   const baseline = run?.kind === 'returning' ? await prepareReturn(session, tree, steps) : undefined
-  const archive = await protectEdits(turn, found, steps, head)
+  const archive = await protectEdits(turn, found, steps)
   const aboutImage = pairing.partial ? [] : await checkImage(turn, found, steps)
   const lastBranch = record.head?.branch ?? head.branch
   const moved = await applySteps(turn, { ...found, head }, steps, archive)

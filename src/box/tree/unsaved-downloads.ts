@@ -1,7 +1,7 @@
 /** A sync copies the files of a failed download before it replaces them, because a later `cp` would bring the synced version. */
 import { posix } from 'node:path'
 import type { Signature } from '../../model/repo/sync.ts'
-import { pathsToDownload } from '../../model/repo/unsaved.ts'
+import { leftAfterCopy, pathsToDownload } from '../../model/repo/unsaved.ts'
 import { isInDownload } from '../transfer/paths.ts'
 import { someOf } from '../transfer/report.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
@@ -18,7 +18,8 @@ export const copyFailedDownloads = async (
   edited: readonly [string, Signature][],
   archive: string,
 ): Promise<void> => {
-  const sources = (await pairing.unsaved.abandoned()).flatMap(({ result }) => pathsToDownload(result))
+  const entries = (await pairing.unsaved.abandoned()).filter(({ result }) => result.kind === 'download')
+  const sources = entries.flatMap(({ result }) => pathsToDownload(result))
   const files = new Map(edited.filter(([path]) => sources.some((source) => isInDownload(fromRoot(path), fromRoot(source)))))
   if (files.size === 0) return
   const folder = newBackupFolder(pairing.keeping.backups)
@@ -29,4 +30,7 @@ export const copyFailedDownloads = async (
     sentences.push(copyUnsavedAdvice(pairing.slug, [archive]))
   }
   pairing.warn(sentences.join('. '))
+  const copied = new Set([...files.keys()].filter((path) => !missing.includes(path)).map(fromRoot))
+  const wasCopied = (path: string): boolean => copied.has(fromRoot(path))
+  for (const entry of entries) pairing.unsaved.update(entry, leftAfterCopy(entry.result, wasCopied))
 }

@@ -1,10 +1,12 @@
 /** A checkout's entries in the record of unsaved results. */
 import { coveringPaths } from '../../model/repo/returning.ts'
-import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
+import { isIgnoringDeliberate, type UnsavedEdits } from '../../model/repo/unsaved.ts'
 import type { Entry, UnsavedRecord } from '../../store/unsaved.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { copyCommand, newCopyFolder } from './copy-advice.ts'
+import { readHead, relationTo } from './head.ts'
 import { ignoreRulesOf } from './ignore.ts'
+import type { SyncRecord } from './record.ts'
 
 export interface CheckoutEdits {
   unsaved: UnsavedRecord
@@ -24,6 +26,18 @@ export const isEditsEntry = (entry: Entry): entry is Entry<UnsavedEdits> => entr
 
 export const abandonedEdits = async ({ unsaved, checkout }: CheckoutEdits): Promise<Entry<UnsavedEdits>[]> =>
   (await unsaved.abandoned()).filter(isEditsEntry).filter(({ result }) => result.checkout === checkout)
+
+/** Whether the tree's ignore rules may drop results of these commands. */
+export const mayIgnoreResults = async (
+  { checkout }: CheckoutEdits,
+  { head, switches = 0 }: SyncRecord,
+  tree: WorkTree,
+  unfinished: readonly UnsavedEdits[],
+): Promise<boolean> => {
+  if (unfinished.length === 0) return true
+  const relation = head ? await relationTo(tree, head, await readHead(tree)) : 'other'
+  return isIgnoringDeliberate(unfinished, { checkout, relation, switches })
+}
 
 const mostNamed = 20
 

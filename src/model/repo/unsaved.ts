@@ -1,5 +1,6 @@
 /** Results that a run was asked to bring home, and that may exist only in its box. */
 import { capSeconds, defaultIdleSeconds } from '../lease/clocks.ts'
+import type { BranchRelation } from './return-check.ts'
 import type { Signature } from './sync.ts'
 
 /** The box's working folder, as a path. */
@@ -79,19 +80,19 @@ export const afterFetch = (
 export const afterSync = (edits: UnsavedEdits, paths: string[]): UnsavedEdits | null =>
   edits.state === 'conflict' || paths.length === 0 ? null : { ...edits, state: 'reported', paths, base: undefined, branch: undefined }
 
-/**
- * Ignoring a file is how a user drops a result that is too large to return. The rules of another checkout or branch do not count.
- * @param last the checkout's record before this sync
- */
-export const isIgnoringDeliberate = (
-  unfinished: readonly UnsavedEdits[],
-  last: { head?: { branch: string }; switches?: number },
-  current: { checkout: string; branch: string },
-): boolean => {
-  if (last.head?.branch !== current.branch) return false
+export interface IgnoringFacts {
+  checkout: string
+  /** Of the current branch to that of the last sync. */
+  relation: BranchRelation
+  /** How often the box has gone to another branch. */
+  switches: number
+}
+
+/** Ignoring a file is how a user drops a result, such as one that is too large to return. Another checkout's or branch's rules drop none. */
+export const isIgnoringDeliberate = (unfinished: readonly UnsavedEdits[], { checkout, relation, switches }: IgnoringFacts): boolean => {
+  if (relation === 'other') return false
   // An entry that has outlasted a sync may be that of any branch which the box has served.
-  const hasOneBranch = (last.switches ?? 0) === 0
-  return unfinished.every(({ checkout, state }) => checkout === current.checkout && (hasOneBranch || state === 'unfinished'))
+  return unfinished.every((edits) => edits.checkout === checkout && (switches === 0 || edits.state !== 'reported'))
 }
 
 /** The last sync's patterns, without those that would hide results of an earlier command. */
@@ -111,7 +112,8 @@ export const mayHaveCreated = (unfinished: readonly UnsavedEdits[], files: Reado
 const nameOf = (result: Unsaved): string => {
   if (result.kind === 'download') return `the download of ${result.paths.join(', ')}`
   if (result.kind === 'unknown') return 'the files of a run that failed'
-  return `the edits of a --sync-back${result.root === undefined ? '' : ` in ${result.root}`} that had not finished`
+  const ending = result.state === 'conflict' ? 'ended in a conflict' : 'had not finished'
+  return `the edits of a --sync-back${result.root === undefined ? '' : ` in ${result.root}`} that ${ending}`
 }
 
 export const unsavedText = (results: readonly Unsaved[]): string => [...new Set(results.map(nameOf))].join('; ')
