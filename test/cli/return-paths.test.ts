@@ -188,6 +188,13 @@ describe('the first sync after an unfinished --sync-back', () => {
     expect([said, unsaved()]).toEqual([expect.stringContaining('No copy was saved of large'), []])
   })
 
+  it('ends the entry for an ignored folder whose files are too large only together', async () => {
+    await back('mkdir out; seq 200 | tee out/1 out/2', { during: () => interrupted })
+    home('echo out >> .gitignore')
+    const { said } = await run(':', { sync: { limitBytes: 1000 } })
+    expect([said, unsaved()]).toEqual([expect.stringContaining('except of out/'), []])
+  })
+
   it('keeps the entry for a large file that only another branch ignores, also at the sync after it', async () => {
     await back('seq 999 > large', { during: () => interrupted })
     home('git checkout -q other; echo large >> .gitignore')

@@ -24,7 +24,7 @@ export interface SavedFiles {
   /** A sentence that names the folder and the files without a copy. */
   text: string
   missing: string[]
-  /** Those of `missing` that exceed the limit by themselves. */
+  /** Those of `missing` that did not fit into the limit. */
   tooLarge: string[]
 }
 
@@ -45,7 +45,7 @@ export const saveFiles = async (
   const whyNot = (path: string): string =>
     fitting.has(path) ? (problem ?? 'not a regular file') : `above the limit of ${byteSize(limitBytes)}`
   const missing = [...files.keys()].filter((path) => !hashes.has(path))
-  const tooLarge = missing.filter((path) => sizeOf(files.get(path) ?? '') > limitBytes)
+  const tooLarge = missing.filter((path) => !fitting.has(path))
   const names = someOf(missing.map((path) => `${path} (${whyNot(path)})`))
   if (missing.length > 0 && hashes.size === 0) return { text: `No copy was saved of ${names}`, missing, tooLarge }
   return { text: `A copy is saved for a week in ${folder}${missing.length === 0 ? '' : `, except of ${names}`}`, missing, tooLarge }
