@@ -3,9 +3,7 @@ import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { BoxContext } from '../box/context.ts'
-import { hasCode } from '../box/errors.ts'
 import { copyOutOfStopped } from '../box/stopped-copy.ts'
-import { isInState } from '../box/transfer/paths.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { noteCopied } from '../box/tree/copied.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
@@ -64,9 +62,7 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
   const copyEach = async (context: BoxContext, box: CopiedBox, copyOne: (path: string) => Promise<Copied>): Promise<void> => {
     let files = 0
     for (const { path } of sources) {
-      const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch(async (error: unknown) => {
-        // A sync records its archive as unsaved before it makes it, and may then fail.
-        if (from && isInState(path) && hasCode(error, 'file_not_found')) await noteFetched(context, box, [path])
+      const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch((error: unknown) => {
         throw new CliError(`failed to copy ${path || '.'}: ${messageOf(error)}`)
       })
       if (from && copied.isWhole !== false) await noteFetched(context, box, [path])

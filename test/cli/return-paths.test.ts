@@ -328,6 +328,14 @@ describe('a command whose client has gone', () => {
     expect((await run(':')).said).not.toContain('client has gone')
   })
 
+  it("keeps its download's entry through a sync that copies the file, because it may write that again", async () => {
+    await leave(`echo half > a; ${slow}`)
+    addUnsaved({ kind: 'download', paths: ['a'] })
+    const next = await run(':')
+    expect([copyIn(next), unsaved()]).toMatchObject([{ 'changed/a': 'half\n' }, [{ paths: ['a'] }]])
+    await follow(next.said)
+  })
+
   it("keeps its entry through the library's sync, which only warns", async () => {
     await leave(slow, { sync: { back: true } })
     const opened = library()

@@ -94,7 +94,7 @@ it("shows each edit to a watcher of a file's first inode, also in another run's 
     await runnerAt(folder, lease, box).run(':')
     await until(() => seen.includes('paused\n'), 'the watcher sees the sync')
     watcher.close()
-    expect(Number(inBox('ls .leasehold-tree/watched/node_modules | wc -l'))).toBeLessThanOrEqual(100)
+    expect(fs.readdirSync(join(there, '.leasehold-tree/watched/node_modules')).length).toBeLessThanOrEqual(100)
   })
   expect(ran.status).toBe(0)
 })

@@ -50,10 +50,10 @@ withDocker('unsaved results', () =>
       expect(await cli('stop --reuse .')).toMatchObject({ status: 2, err: expect.stringContaining('replaced-1.tar') })
       await ok(copy)
       expect([home(`tar -xOf ${copy.split(' ').at(-1)}/replaced-1.tar | wc -l`).trim(), unsaved()]).toEqual(['999', []])
-      // As after a sync that failed before it had made its archive.
-      unsavedRecord(claims.privateFiles(id).folder).add({ kind: 'download', paths: ['absent', '.leasehold-tree/replaced-2.tar'] })
-      for (const path of unsaved()[0].paths) expect((await cli(`cp ${id}:${path} .`)).status).toBe(1)
-      expect(unsaved()).toMatchObject([{ paths: ['absent'] }])
+      // As while a sync is still making its archive.
+      const paths = ['.leasehold-tree/replaced-2.tar']
+      unsavedRecord(claims.privateFiles(id).folder).add({ kind: 'download', paths })
+      expect([(await cli(`cp ${id}:${paths[0]} .`)).status, unsaved()]).toMatchObject([1, [{ paths }]])
     })
 
     it.runIf(mode === 'direct')('include both records of version 0.4, which a copy from the stopped box ends', async () => {

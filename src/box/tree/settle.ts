@@ -100,7 +100,7 @@ export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Rep
     const withCommits = new Set([...repositories, ...(replaced.hasCommits ? ['.git'] : [])])
     for (const text of await saveNewCommits(turn, tree, withCommits, keeping)) warn(text)
     const uncopied = await copyResults(turn, files, replaced)
-    const mayDrop = await mayIgnoreResults(turn.pairing, turn.record, tree, unfinished)
+    const mayDrop = uncopied.tooLarge.length > 0 && (await mayIgnoreResults(turn.pairing, turn.record, tree, unfinished))
     const dropped = new Set(mayDrop ? await ignoredIn(tree.root, tree.environment, uncopied.tooLarge) : [])
     const missing = uncopied.missing.filter((path) => !dropped.has(path))
     left.push(...(problem === null ? missing : [wholeTree, ...missing.filter(isOwnPath)]))

@@ -5,6 +5,7 @@ import { leftAfterCopy, pathsToDownload } from '../../model/repo/unsaved.ts'
 import { isInDownload } from '../transfer/paths.ts'
 import { someOf } from '../transfer/report.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
+import { findAbandoned } from './abandoned.ts'
 import { newBackupFolder } from './backup.ts'
 import { saveFiles } from './save-files.ts'
 import type { Turn } from './turn.ts'
@@ -13,11 +14,8 @@ import { copyUnsavedAdvice } from './unsaved-edits.ts'
 const fromRoot = (path: string): string => posix.resolve('/', path)
 
 /** @param archive where the box will keep the edited files. It becomes an unsaved result if one of them cannot be copied. */
-export const copyFailedDownloads = async (
-  { session, pairing }: Turn,
-  edited: readonly [string, Signature][],
-  archive: string,
-): Promise<void> => {
+export const copyFailedDownloads = async (turn: Turn, edited: readonly [string, Signature][], archive: string): Promise<void> => {
+  const { session, pairing } = turn
   const entries = (await pairing.unsaved.abandoned()).filter(({ result }) => result.kind === 'download')
   const sources = entries.flatMap(({ result }) => pathsToDownload(result))
   const files = new Map(edited.filter(([path]) => sources.some((source) => isInDownload(fromRoot(path), fromRoot(source)))))
@@ -30,6 +28,8 @@ export const copyFailedDownloads = async (
     sentences.push(copyUnsavedAdvice(pairing.slug, [archive]))
   }
   pairing.warn(sentences.join('. '))
+  // A command whose client has died may write its result again.
+  if ((await findAbandoned(turn)).length > 0) return
   const copied = new Set([...files.keys()].filter((path) => !missing.includes(path)).map(fromRoot))
   const wasCopied = (path: string): boolean => copied.has(fromRoot(path))
   for (const entry of entries) pairing.unsaved.update(entry, leftAfterCopy(entry.result, wasCopied))
