@@ -8,6 +8,7 @@ import { costs, machine, machineSort, row, usageReport } from '../src/api/routes
 import { Host } from '../src/api/routes/hosts.ts'
 import { keeping } from '../src/api/routes/keeping.ts'
 import { target, testResult } from '../src/api/routes/notifications.ts'
+import { backendChecks } from '../src/api/routes/backend-checks.ts'
 import { backendResourceList } from '../src/api/routes/projects.ts'
 import { hour } from '../src/api/routes/reads.ts'
 import { session } from '../src/api/routes/sessions.ts'
@@ -140,6 +141,9 @@ export const generated: Files = {
     ProjectView: views.Project,
     BackendView: views.Backend,
     BackendResources: backendResourceList,
+    BackendCheck: at(backendChecks, 'lookup'),
+    BackendTimer: at(backendChecks, 'timer'),
+    BackendChecks: backendChecks,
     HoldView: views.Hold,
     QuarantineView: at(views.Finding, 'quarantine'),
     FindingView: views.Finding,

@@ -34,6 +34,7 @@ import { fleetRoutes } from './routes/fleets.ts'
 import { hostRoutes } from './routes/hosts.ts'
 import { freezeRoutes, holdRoutes } from './routes/stops.ts'
 import { auditRoutes } from './routes/audit.ts'
+import { backendCheckRoutes } from './routes/backend-checks.ts'
 import { cloudRoutes } from './routes/clouds.ts'
 import { planRoutes } from './routes/plans.ts'
 import { pruneRoutes } from './routes/prune.ts'
@@ -268,6 +269,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     installationRoutes,
     keepingRoutes,
     sweepRoutes,
+    backendCheckRoutes,
     cloudRoutes,
     planRoutes,
     removalRoutes,

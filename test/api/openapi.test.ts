@@ -88,6 +88,7 @@ describe('/openapi.json', () => {
         'GET /v1/backends',
         'POST /v1/backends',
         'PATCH /v1/backends/{name}',
+        'GET /v1/backends/{name}/checks',
         'GET /v1/backends/{name}/resources',
         'GET /v1/admin/mac-hosts',
         'POST /v1/admin/mac-hosts',

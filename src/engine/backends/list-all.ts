@@ -1,23 +1,25 @@
 /** Lists every kind in every location of a backend, and says whether the listing is complete. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
-import type { Config, ListedResource, Provider } from '../../providers/contract.ts'
+import type { Config, Coverage, ListedResource, Provider } from '../../providers/contract.ts'
 
 /** @returns the wanted resources that still exist, and the first reason why some may be missing (null if none can be) */
 export const listAll = async (
   { backend, provider, config }: { backend: string; provider: Provider; config: Config },
   deadlineMs: number,
   isWanted: (one: ListedResource) => boolean = () => true,
-): Promise<{ seen: ListedResource[]; incomplete: string | null }> => {
+): Promise<{ seen: ListedResource[]; coverage: Coverage[]; incomplete: string | null }> => {
   const locations = provider.locationsOf?.(config) ?? provider.locations
   const gaps = new Map(
     locations.flatMap((location) => provider.kinds.map((kind): [string, string] => [`${kind} in ${location}`, 'not listed'])),
   )
   const seen: ListedResource[] = []
+  const coverage: Coverage[] = []
   const failure = await withDeadline(`listing ${backend}`, deadlineMs, new AbortController().signal, async (signal) => {
     for await (const item of provider.list?.(locations, config, { signal }) ?? []) {
       if (item.type === 'page') seen.push(...item.resources.filter((one) => one.existence !== 'gone' && isWanted(one)))
       if (item.type !== 'coverage') continue
+      coverage.push(item.coverage)
       const { location, kind, state } = item.coverage
       if (state.kind === 'complete') gaps.delete(`${kind} in ${location}`)
       else gaps.set(`${kind} in ${location}`, state.kind === 'denied' ? `permission ${state.permission} is missing` : state.why)
@@ -25,5 +27,5 @@ export const listAll = async (
     return null
   }).catch(errorText)
   const why = failure ?? [...gaps].at(0)?.join(': ')
-  return { seen, incomplete: why === undefined ? null : redact(why) }
+  return { seen, coverage, incomplete: why === undefined ? null : redact(why) }
 }

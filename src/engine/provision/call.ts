@@ -39,7 +39,7 @@ export interface Caller {
 
 /**
  * Marks the attempt as called, under the fence and only while its box is wanted. From here on a resource may exist. A repeated call keeps
- * the first call's time, placement and signing key, and restarts the wait for absence.
+ * the first call's time, placement and signed tag, and restarts the wait for absence.
  * @returns null: do not call
  */
 export const beginCall = async (
@@ -69,7 +69,9 @@ export const beginCall = async (
   const { id, scope, ref, token, called_at: calledAt, mac_key: firstKey, repeats } = fresh.attempt
   const key =
     calledAt !== null ? (await listKeys(tx)).find((one) => one.id === firstKey) : caller.writesMac ? await currentKey(tx) : undefined
-  const requested = JSON.stringify(caller.requested)
+  const first = calledAt === null ? null : (JSON.parse(fresh.attempt.requested ?? 'null') as Requested | null)
+  const epoch = first?.epoch ?? own.epoch
+  const requested = JSON.stringify({ ...caller.requested, epoch })
   const watchAt = tx.now + lifetimeMs(fresh.lease, tx.now) - lookAheadMs
   const values = {
     called_by: caller.replicaId,
@@ -89,7 +91,7 @@ export const beginCall = async (
       : { repeats: repeats + 1, absent_since: null, absent_count: 0 }),
   }
   await updateAttempt(tx, id, values)
-  const mac = key ? makeMac(key, { installation: own.installation_id, scope, ref, attempt: token, epoch: own.epoch }) : null
+  const mac = key ? makeMac(key, { installation: own.installation_id, scope, ref, attempt: token, epoch }) : null
   return { attempt: { ...fresh.attempt, ...values }, mac }
 }
 

@@ -5,12 +5,12 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import type { Placement } from '../../model/provision/machine.ts'
-import { classifyLookUp, mayRepeat, nextStep, type NextStep } from '../../model/provision/index.ts'
-import type { CreateOutcome, CreateRequest, FindOutcome, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { mayRepeat, nextStep, type NextStep } from '../../model/provision/index.ts'
+import type { CreateOutcome, CreateRequest, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { recordMembers, type AttemptRow } from '../../store/attempts.ts'
 import { isKnownDead } from '../../store/replicas.ts'
 import type { OperationClass, RateReport } from '../../model/budget.ts'
-import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
+import { WaitsForBudget } from '../budget/deferral.ts'
 import { admit } from '../budget/admit.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { attemptFacts } from '../facts.ts'
@@ -22,6 +22,7 @@ import { applyOutOfReach, closeUncalled, failCreate, openNextAttempt } from './e
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './call.ts'
 import { applyContradiction, applyFound, applyNotFound, applyUnclear, closesAttempt, retryAfter, type LookupStart } from './lookup.ts'
 import { loadProvision, type ProvisionWork } from './load.ts'
+import { findAttempt } from './find.ts'
 import { leftoversOf } from './leftovers.ts'
 import { removeBound } from './bound.ts'
 import { reschedule } from './reschedule.ts'
@@ -67,18 +68,6 @@ const callCreate = async (
         context.log.error({ instance: instance.id, error: errorText(failure) }, 'could not record a late create response'),
       )
     return { kind: 'uncertain', message: errorText(error), resource: null }
-  }
-}
-
-const lookUp = async (provider: Provider, work: ProvisionWork, attempt: AttemptRow, lock: RowLock): Promise<FindOutcome> => {
-  const group = { location: attempt.location, attemptToken: attempt.token, known: [] }
-  try {
-    return await withDeadline('looking up the create attempt', provider.callDeadlineSeconds * 1000, lock.signal, (signal) =>
-      provider.find(work.instance.ref, work.config, { signal }, group),
-    )
-  } catch (error) {
-    rethrowIfDeferred(error)
-    return { kind: 'incomplete', why: errorText(error) }
   }
 }
 
@@ -190,31 +179,18 @@ export const provisionPipeline = (
     if (!work.attempt) return
     const caller = provider.createEndsWithCaller ? work.attempt.called_by : null
     const asked = { callEnded: caller !== null && (await store.read((session) => isKnownDead(session, caller))), at: await store.now() }
-    const found = await lookUp(provider, work, work.attempt, lock)
-    const unclear = found.kind === 'incomplete' ? found : null
-    const isHost = work.instance.host_zone !== null
-    const owners = (found.found ?? []).filter((one) => one.resource.kind === (isHost ? provider.hosts?.kind : provider.ownerKind))
-    const verdict = classifyLookUp(owners, work.attempt.token, work.instance.ref, context.installation.installation_id)
-    // A match by ref and token counts even in an incomplete lookup, but no match proves nothing (I5).
-    if (unclear !== null && verdict.kind !== 'one')
-      return store.write((tx) => applyUnclear(tx, lock, work, unclear.why, unclear.unreadable ?? []))
-    switch (verdict.kind) {
+    const found = await findAttempt(context, provider, { ...work, attempt: work.attempt }, lock.signal)
+    switch (found.kind) {
+      case 'unclear':
+        return store.write((tx) => applyUnclear(tx, lock, work, found.why, found.unreadable))
       case 'none':
-        // A resource has the ref but cannot be matched to an attempt. That is not absence, so no second one is created.
-        if (found.kind === 'complete' && found.contradictions.length > 0)
-          return store.write((tx) =>
-            applyContradiction(tx, lock, work, found.contradictions.map((one) => `${one.nativeId}: ${one.why}`).join('; ')),
-          )
         return notFound(lock, work, provider, asked)
-      case 'contradiction': {
-        const ids = (found.found ?? []).map(({ resource }) => resource.nativeId).join(', ')
-        return store.write((tx) => applyContradiction(tx, lock, work, `${verdict.why} (found: ${ids})`))
-      }
+      case 'contradiction':
+        return store.write((tx) => applyContradiction(tx, lock, work, found.why))
       case 'one': {
-        const why = await context.keyring.signatureProblem(verdict.candidate, work.attempt.mac_key)
-        if (why !== null) return store.write((tx) => applyContradiction(tx, lock, work, why))
-        const ready = isHost || (!isRemote(provider) && bootRead(provider, verdict.candidate).kind === 'ready')
-        return store.write((tx) => applyFound(tx, lock, work, verdict.candidate, verdict.adoptable, ready))
+        const isHost = work.instance.host_zone !== null
+        const ready = isHost || (!isRemote(provider) && bootRead(provider, found.candidate).kind === 'ready')
+        return store.write((tx) => applyFound(tx, lock, work, found.candidate, found.adoptable, ready))
       }
     }
   }

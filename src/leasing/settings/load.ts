@@ -143,15 +143,18 @@ const chooseSettings = async (caller: Prompter, { config, direct, ...flags }: Se
   return wanted
 }
 
+export const loadNamedPackages = async ({ value: packages, origin }: Settings['providerPackages']): Promise<void> => {
+  if (packages === null) return
+  const [, namedIn = null] = /^file (.*):\d+$/s.exec(origin) ?? []
+  const names = packages.split(',').map((name) => name.trim())
+  const { loadProviderPackages } = await import('./provider-packages.ts')
+  await loadProviderPackages(names, origin, namedIn)
+}
+
 /** Flags override the environment, which overrides the file. @throws a usage error for an invalid or unapproved setting */
 export const loadSettings = async (caller: Prompter, flags: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
   const settings = await chooseSettings(caller, flags, unapproved)
-  const { value: packages, origin } = settings.providerPackages
-  if (packages !== null) {
-    const [, namedIn = null] = /^file (.*):\d+$/s.exec(origin) ?? []
-    const names = packages.split(',').map((name) => name.trim())
-    await (await import('./provider-packages.ts')).loadProviderPackages(names, origin, namedIn)
-  }
+  await loadNamedPackages(settings.providerPackages)
   return settings
 }
 

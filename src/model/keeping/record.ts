@@ -12,6 +12,8 @@ export interface Requested {
   keepAnnotations?: readonly string[]
   /** The machine's backstop reads its labels, and obeys an explicit keep label. */
   obeysLabel?: true
+  /** The epoch in the signed tag. A create that is repeated after a restart must send the same tag. */
+  epoch?: number
 }
 
 export interface RequestFacts {

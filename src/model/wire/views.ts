@@ -114,6 +114,31 @@ export interface BackendResources {
   incomplete: string | null
 }
 
+export interface BackendCheck {
+  result: 'ok' | 'skipped' | 'failed'
+  detail: string
+  /** The reason code of a verdict that would spare an orphan. */
+  verdict?: string
+}
+
+export interface BackendTimer {
+  /** The backstop or guard, as the provider reports it. none: it has none; in-guest: only the box can tell. */
+  state: 'armed' | 'unarmed' | 'none' | 'in-guest' | 'unreported' | 'unreadable'
+  /** The deadline of an armed timer, or the reason why it is unarmed or unreadable. */
+  detail: string
+}
+
+/** Whether cleanup would work for the box. */
+export interface BackendChecks {
+  lookup: BackendCheck
+  sweep: BackendCheck
+  timer: BackendTimer
+  /** The provider can move the deadline. */
+  isMovable: boolean
+  /** The box is younger than the provider's consistency window, so a failed check may still pass. */
+  mayLag: boolean
+}
+
 /** Protects its target from deletion. */
 export interface HoldView {
   id: string

@@ -1,0 +1,121 @@
+/** Checks on one leased box what cleanup depends on: its timer, crash recovery's lookup, and a sweep's verdict. */
+import { leasePath } from '../../box/lease/get.ts'
+import { runScript } from '../../box/script.ts'
+import { ApiError } from '../../client/errors.ts'
+import type { LeaseHandle } from '../../leasing/handle.ts'
+import { failed, ok, skipped } from '../../model/backend-test/checks.ts'
+import type { CheckName } from '../../model/backend-test/results.ts'
+import { judgeTimer, timerFiles, timerFix, timerInFiles, timerName, type LeaseMode } from '../../model/backend-test/timer.ts'
+import type { AccessAnswer, BackendCheck, BackendChecks, BackendTimer, ProjectView } from '../../model/wire/index.ts'
+import { isCloud } from '../../providers/registry.ts'
+import { messageOf } from '../support/errors.ts'
+import { segment } from '../support/http.ts'
+import { notRun, poll, type TestRun, type Work } from './run.ts'
+
+const extensionSeconds = 300
+/** A guest reads its tags soon after its boot, and then up to 150 s apart. A changed tag also takes time to reach it. */
+const guestMs = { armed: 60_000, moved: 300_000 }
+const localMs = 30_000
+
+const tooOld = 'the coordinator is too old for this check'
+const withoutRoute: BackendChecks = {
+  lookup: skipped(`${tooOld}, so a crash may leave a machine that recovery cannot find; upgrade it`),
+  sweep: skipped(`${tooOld}, so sweeps may spare orphans; upgrade it`),
+  timer: { state: 'unreported', detail: tooOld },
+  isMovable: true,
+  mayLag: false,
+}
+
+const modeOf = ({ holder }: LeaseHandle): LeaseMode => (holder.direct ? 'direct' : 'coordinator')
+
+const askEngine = async ({ holder, lease }: LeaseHandle, signal: AbortSignal): Promise<BackendChecks> => {
+  const request = { query: { project: lease.project, lease: lease.id }, signal, deadlineMs: 120_000 }
+  try {
+    return await holder.client.get<BackendChecks>(`/v1/backends/${segment(lease.backend)}/checks`, request)
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return withoutRoute
+    throw error
+  }
+}
+
+interface TimerWait {
+  isFinal: (timer: BackendTimer) => boolean
+  cloudMs: number
+  signal: AbortSignal
+}
+
+/** Reads the timer in the box if it runs there, and otherwise at the provider, until its state is final or the time is up. */
+const awaitTimer = async (run: TestRun, handle: LeaseHandle, reported: BackendTimer, wait: TimerWait): Promise<BackendTimer> => {
+  const { isFinal, signal } = wait
+  const { id, provider } = handle.lease
+  const patience = isCloud(provider) ? { limitMs: wait.cloudMs, pollMs: 2000, signal } : { limitMs: localMs, pollMs: 200, signal }
+  const { access } = await handle.holder.client.get<AccessAnswer>(`${leasePath(id)}/access`, { signal })
+  const files = timerFiles({ provider, mode: modeOf(handle), reported: reported.state, boxFolder: 'folder' in access ? access.folder : '' })
+  if (files.length === 0) {
+    if (reported.state !== 'armed' || isFinal(reported)) return reported
+    return poll(async () => (await askEngine(handle, signal)).timer, isFinal, patience)
+  }
+  const wasEntered = run.results.steps.some(({ step, result }) => step === 'enter' && result === 'ok')
+  if (!wasEntered) return { state: 'unreported', detail: 'the box could not be asked' }
+  const use = await handle.use({ as: 'reader', signal })
+  const readFiles = (): Promise<string> => use.connection.retrying(signal, (shell) => runScript(shell, 'cat "$@" || true', files))
+  try {
+    return await poll(() => readFiles().then(timerInFiles), isFinal, patience)
+  } finally {
+    await use.end()
+  }
+}
+
+const exceedsMaxTtl = async ({ holder, lease }: LeaseHandle): Promise<boolean> => {
+  const { projects } = await holder.client.get<{ projects: ProjectView[] }>('/v1/projects')
+  return lease.ttlSeconds + extensionSeconds > (projects.find(({ name }) => name === lease.project)?.maxTtlSeconds ?? Infinity)
+}
+
+const checkMove = async (
+  run: TestRun,
+  handle: LeaseHandle,
+  { engine, before }: { engine: BackendChecks; before: BackendTimer },
+  signal: AbortSignal,
+): Promise<BackendCheck> => {
+  const { provider } = handle.lease
+  const name = timerName(modeOf(handle))
+  const risk = 'it can end a box that you have extended or kept'
+  if (before.state === 'none') return skipped(`${provider} has no ${name} to move, so none ends a box early`)
+  if (!engine.isMovable) return skipped(`${provider} cannot move a ${name}, so it ends even a held machine after its TTL`)
+  if (before.state !== 'armed') return skipped(`the ${name} was not seen armed; if it cannot be moved, ${risk}`)
+  if (await exceedsMaxTtl(handle)) return skipped(`the project's maxTtl allows no extension; if the ${name} cannot be moved, ${risk}`)
+  try {
+    await handle.extend({ bySeconds: extensionSeconds, signal })
+  } catch (error) {
+    signal.throwIfAborted()
+    const fix = 'Allow the credentials to change a running box, including every tag that starts with leasehold_'
+    return failed(`the ${name} cannot be moved, so ${risk}: ${messageOf(error)}. ${fix}`)
+  }
+  const hasMoved = ({ state, detail }: BackendTimer): boolean => state === 'armed' && detail !== before.detail
+  const after = await awaitTimer(run, handle, engine.timer, { isFinal: hasMoved, cloudMs: guestMs.moved, signal })
+  if (hasMoved(after)) return ok(`an extension moved the ${name}`)
+  return failed(`the ${name} did not show its new deadline, so ${risk}. ${timerFix(provider)}`)
+}
+
+export const checkBox = async (run: TestRun, handle: LeaseHandle): Promise<void> => {
+  const check = (name: CheckName, progress: string, work: Work): Promise<BackendCheck> =>
+    run.check(name, run.interrupts.total() > 0 ? notRun : (signal) => run.cli.waiting(run.flags, progress, work(signal)))
+  const isSettled = ({ lookup, sweep, timer, mayLag }: BackendChecks): boolean =>
+    !mayLag || (lookup.result !== 'failed' && sweep.result !== 'failed' && timer.state !== 'unreadable')
+  let answer: BackendChecks | undefined
+  const engineAnswer = async (signal: AbortSignal): Promise<BackendChecks> => {
+    answer ??= await poll(() => askEngine(handle, signal), isSettled, { limitMs: 600_000, pollMs: 5000, signal })
+    return answer
+  }
+  await check('lookup', 'Looking for the box as after a crash', async (signal) => (await engineAnswer(signal)).lookup)
+  await check('sweep', 'Classifying the box', async (signal) => (await engineAnswer(signal)).sweep)
+  let before: BackendTimer = { state: 'unreported', detail: '' }
+  await check('armed', "Reading the box's timer", async (signal) => {
+    const { timer } = await engineAnswer(signal)
+    before = await awaitTimer(run, handle, timer, { isFinal: ({ state }) => state === 'armed', cloudMs: guestMs.armed, signal })
+    return judgeTimer(before, handle.lease.provider, modeOf(handle))
+  })
+  await check('moved', "Moving the box's timer", async (signal) =>
+    checkMove(run, handle, { engine: await engineAnswer(signal), before }, signal),
+  )
+}

@@ -1,0 +1,64 @@
+/** A rehearsal's folder, `rehearsals/ID` in the data folder. Only the process that has its lock uses its database and starts its coordinator. */
+import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { installationOf } from '../../../engine/installation/index.ts'
+import { closeShared } from '../../../lib/remote/shared-ssh.ts'
+import type { InstallationId } from '../../../model/ids.ts'
+import type { Settings } from '../../../model/settings/config.ts'
+import { tryFileLock } from '../../../store/claim-lock.ts'
+import { openClaims } from '../../../store/claims.ts'
+import { openStore } from '../../../store/open.ts'
+import { databaseFile } from '../../../store/sqlite/backup.ts'
+import type { Store } from '../../../store/store.ts'
+import type { Io } from '../../support/io.ts'
+import type { Orders } from './child.ts'
+import { startCoordinator, type Coordinator } from './coordinator.ts'
+import type { Fault } from './faults.ts'
+
+export interface Rehearsal {
+  folder: string
+  dataFolder: string
+  store: Store
+  installation: InstallationId
+  /** The latest one, which may have ended. */
+  coordinator?: Coordinator
+  restart(sweeps: Orders['sweeps'], fault?: Fault): Promise<Coordinator>
+  close(folder: 'keep' | 'delete'): Promise<void>
+}
+
+const rootOf = ({ data }: Settings): string => join(data.value, 'rehearsals')
+
+export const rehearsalIds = (settings: Settings): string[] =>
+  existsSync(rootOf(settings)) ? readdirSync(rootOf(settings)).filter((name) => /^[0-9a-f]{12}$/.test(name)) : []
+
+/** Creates the folder if it is missing. */
+export const openRehearsal = async (io: Io, settings: Settings, id: string): Promise<Rehearsal | 'running'> => {
+  const folder = join(rootOf(settings), id)
+  const dataFolder = settings.data.value
+  mkdirSync(rootOf(settings), { recursive: true, mode: 0o700 })
+  // The lock comes before the folder, so that no other process takes a new rehearsal for an abandoned one.
+  const unlock = await tryFileLock(`${folder}.lock`)
+  if (unlock === null) return 'running'
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  const store = await openStore(databaseFile(folder))
+  const rehearsal: Rehearsal = {
+    folder,
+    dataFolder,
+    store,
+    installation: (await installationOf(store)).installation_id,
+    async restart(sweeps, fault = { kind: 'none' }) {
+      await rehearsal.coordinator?.stop('SIGTERM')
+      rehearsal.coordinator = await startCoordinator(io, { folder, dataFolder, providerPackages: settings.providerPackages, sweeps, fault })
+      return rehearsal.coordinator
+    },
+    async close(fate) {
+      await rehearsal.coordinator?.stop('SIGTERM')
+      await store.close()
+      const claims = openClaims(folder)
+      for (const leaseID of claims.ids()) closeShared(claims.privateFiles(leaseID).folder, 'exit')
+      if (fate === 'delete') for (const path of [folder, `${folder}.lock`]) rmSync(path, { recursive: true, force: true })
+      unlock()
+    },
+  }
+  return rehearsal
+}

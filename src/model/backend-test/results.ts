@@ -1,0 +1,53 @@
+/** The results of `backend test`, their summary, and the report that is safe to publish. */
+import { counted } from '../../lib/counted.ts'
+import { verdictReasons } from '../sweep/verdict-reasons.ts'
+import type { BackendCheck } from '../wire/index.ts'
+import type { LeaseMode } from './timer.ts'
+
+export type StepName = 'create' | 'enter' | 'list' | 'delete' | 'verify'
+type RehearsalCheck = 'earlier' | 'orphan' | 'crash' | 'timer' | 'report' | 'spare' | 'collect' | 'cleanup'
+export type CheckName = 'lookup' | 'sweep' | 'armed' | 'moved' | RehearsalCheck
+
+export interface Results {
+  steps: (BackendCheck & { step: StepName })[]
+  checks: (Omit<BackendCheck, 'result'> & { check: CheckName; result: BackendCheck['result'] | 'warning' })[]
+}
+
+export const hasPassed = ({ steps, checks }: Results): boolean => [...steps, ...checks].every(({ result }) => result !== 'failed')
+
+export const summaryOf = (backend: string, results: Results): string => {
+  const warnings = results.checks.filter(({ result }) => result === 'warning').length
+  const skips = results.checks.filter(({ result }) => result === 'skipped').length
+  return [
+    `Backend ${backend} ${hasPassed(results) ? 'passed' : 'failed'} the test.`,
+    ...(warnings > 0 ? [`${counted(warnings, 'warning')}: machines could be left running.`] : []),
+    ...(skips > 0 ? [`${counted(skips, 'check')} skipped.`] : []),
+  ].join(' ')
+}
+
+export interface ReportFacts {
+  version: string
+  platform: string
+  provider: string
+  mode: LeaseMode | 'full'
+  seconds: number
+}
+
+/** A provider package's name may be a company's. */
+const publicProviders = ['process', 'docker', 'simulated', 'aws', 'azure', 'gcp', 'hetzner', 'daytona', 'kubernetes']
+
+/** Has only numbers and words that Leasehold itself defines, so it shows no account, address, path, name or message. */
+export const publicReport = ({ version, platform, provider, mode, seconds }: ReportFacts, results: Results): object => ({
+  version,
+  platform,
+  provider: publicProviders.includes(provider) ? provider : 'other',
+  mode,
+  passed: hasPassed(results),
+  seconds,
+  steps: results.steps.map(({ step, result }) => ({ step, result })),
+  checks: results.checks.map(({ check, result, verdict = '' }) => ({
+    check,
+    result,
+    ...(Object.hasOwn(verdictReasons, verdict) && { verdict }),
+  })),
+})
