@@ -22,3 +22,9 @@ body:
       label: Output of `leasehold explain ID` or `leasehold receipt ID`
       description: If a machine was wrongly kept or deleted.
       render: text
+  - type: textarea
+    id: report
+    attributes:
+      label: The file from `leasehold backend test NAME --full --report report.json`
+      description: If the problem concerns a provider. The file has no account, address, path or name. On a cloud, the test costs money.
+      render: json

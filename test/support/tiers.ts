@@ -32,6 +32,7 @@ const quickOnLinux = ['test/leasing/handle.test.ts', 'test/system/strangers.test
 
 const releaseOnly = [
   'test/chaos/chaos.test.ts',
+  'test/rehearsal/{aws,clouds,docker,faults,plain}.test.ts',
   'test/system/{aws,azure,azure-delete,daytona,docker,gcp,hetzner,runners}-kill.test.ts',
   'test/system/{aws,azure,gcp,hetzner,runners}-guest.test.ts',
   'test/system/{aws-direct,aws-replicas,busy-engine,demo,direct-crowd,hosts,image,setup,soak,unattended}.test.ts',
@@ -101,7 +102,7 @@ const tierFiles = (root: string): { include: string[]; exclude: string[] } => {
 }
 
 /** Their bursts would starve a neighbour, and their deadlines assume that none starves them. */
-const bursts = /test\/(system\/(busy-engine|direct-crowd|kubernetes)|cli\/boxes\/parallel)\.test/
+const bursts = /test\/(system\/(busy-engine|direct-crowd|kubernetes)|cli\/boxes\/parallel|rehearsal\/\w+)\.test/
 /** A file that replaces timers or registers a provider, itself or through these helpers. */
 const changesGlobals = /useFakeTimers|stubGlobal|globalThis\.\w+ =|PROVIDER_PACKAGES|providerPackages|\bonSshd\b|\bplayWorld\b|universe\.ts/
 

@@ -1,5 +1,7 @@
 /** Matched against `FILE: TEXT`. */
 export const otherSubjects = [
+  // Followed in test/rehearsal
+  /^cli\/backend-test\/rehearsal/,
   // Swarm and runners
   /^(cli|model)\/(prune|runners)|leasehold swarm /,
   // Sweeps, with their plans and findings

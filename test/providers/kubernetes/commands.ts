@@ -11,6 +11,7 @@ import { endsCommands } from '../../cli/boxes/parallel.ts'
 import { passesVariablesAndDownloads, syncs } from '../../cli/boxes/transfer.ts'
 import { behavesAsWithoutRun } from '../../cli/boxes/transparency.ts'
 import { worksFromCode } from '../../library/suite.ts'
+import { checksWith, expectPass, slow } from '../../rehearsal/world.ts'
 import { crashSize, createUnderCrashes } from '../../support/cloud-kill.ts'
 import { executable, freePort, killCoordinators, startCoordinator } from '../../support/coordinator.ts'
 import { addBackend, deletionIsVerified } from '../../support/guest/cloud.ts'
@@ -53,6 +54,13 @@ export const worksInPodFromCode = (cluster) =>
   })
 
 export const runsCommands = (cluster) => {
+  it('passes backend test --full', slow, async () => {
+    const w = await open(cluster(), 'direct', { marginSeconds: 5 })
+    expect(checksWith('ok', await w.ok('backend', 'test', 'kubernetes', '--yes'))).toEqual(expect.arrayContaining(['armed', 'moved']))
+    expectPass(await w.ok('backend', 'test', 'kubernetes', '--full', '--yes'))
+    expect(await w.objects()).toEqual([])
+  })
+
   describe.each(['busybox', ...otherTools])('run in a pod with %s tools', (tools) => {
     const ends = []
     let w
@@ -106,7 +114,7 @@ export const runsCommands = (cluster) => {
 
     it('passes doctor and backend test', async () => {
       expect(await w.ok('doctor')).toContain('a dry run of a pod was admitted')
-      await w.ok('backend', 'test', 'kubernetes', '--yes')
+      expect(await w.ok('backend', 'test', 'kubernetes', '--yes')).toMatch(/passed the test\.\n$/)
       expect(await w.objects()).toHaveLength(1)
     })
   })

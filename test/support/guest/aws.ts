@@ -14,22 +14,24 @@ export const metadataOf = ({ id, tags }, { method, url, headers }) => {
     : tags[url.replace('/latest/meta-data/tags/instance/', '')]
 }
 
-/** Only the first instance gets a guest. */
+/** Only the first instance gets a guest, unless `bootGuest` moves it to another. */
 export const awsWithGuest = async (root) => {
   const proxy = await newAwsAccount()
   const machine = cloudGuest(root)
   let instance
+  let isHidden = false
   const metadata = createServer((request, response) => {
-    const answer = metadataOf(instance, request)
+    const answer = isHidden ? undefined : metadataOf(instance, request)
     response.writeHead(answer === undefined ? 404 : 200).end(answer)
   })
   await once(metadata.listen(0, '127.0.0.1'), 'listening')
   const { port } = metadata.address()
-  proxy.onLaunch = async (launched) => {
-    if (instance) return
+  const bootGuest = async (launched) => {
     instance = launched
+    await machine.stop()
     await machine.boot(launched.userData, { ports: [port] })
   }
+  proxy.onLaunch = (launched) => (instance ? undefined : bootGuest(launched))
   const settings = { metadataUrl: `http://127.0.0.1:${port}`, visibilitySeconds: 0, batchMilliseconds: 0 }
   return {
     proxy,
@@ -37,6 +39,10 @@ export const awsWithGuest = async (root) => {
     addBackend: addBackend('aws', settings),
     instance: () => instance,
     guest: machine.guest,
+    bootGuest,
+    hideMetadata() {
+      isHidden = true
+    },
     async stop() {
       await machine.stop()
       metadata.close()
