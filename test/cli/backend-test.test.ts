@@ -14,7 +14,12 @@ it('takes a box through its life, and says which step a provider cannot do', asy
   const world = await simulated()
   const { status, out } = await world.run('backend test lab --json')
   expect([status, results(out)]).toEqual([0, ['create ok', 'enter skipped', 'list ok', 'delete ok', 'verify ok']])
-  expect(JSON.parse(out).checks.map(({ check, result }) => `${check} ${result}`)).toEqual(['lookup ok', 'sweep skipped', 'armed skipped', 'moved skipped'])
+  expect(JSON.parse(out).checks.map(({ check, result }) => `${check} ${result}`)).toEqual([
+    'lookup ok',
+    'sweep skipped',
+    'armed skipped',
+    'moved skipped',
+  ])
   expect([world.cloud.all(), world.claims.list().claims]).toEqual([[], []])
 })
 

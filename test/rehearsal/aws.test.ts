@@ -51,7 +51,8 @@ const faults = [
     'denies later backstop tags',
     'moved',
     /CreateTags.*every tag that starts with leasehold_/,
-    (aws) => aws.proxy.refuse(/CreateTags/, 'UnauthorizedOperation', { status: 403, when: ({ params }) => /backstop_[1-9]/.test(String(params)) }),
+    (aws) =>
+      aws.proxy.refuse(/CreateTags/, 'UnauthorizedOperation', { status: 403, when: ({ params }) => /backstop_[1-9]/.test(String(params)) }),
   ],
   [
     'leaves network interfaces untagged',
@@ -70,7 +71,10 @@ withAws('aws', () =>
         const { aws, ok, cli, left } = await open(context, 'direct')
         const asked = await cli(['backend', 'test', 'aws', '--full'])
         expect(asked).toMatchObject({ status: 2, err: expect.stringMatching(/3 machines.* minutes.*Elastic IP stays billed.*--yes/) })
-        expect(await cli([...test, '--full', '--type', 'mac2.metal'])).toMatchObject({ status: 2, err: expect.stringContaining('Mac types') })
+        expect(await cli([...test, '--full', '--type', 'mac2.metal'])).toMatchObject({
+          status: 2,
+          err: expect.stringContaining('Mac types'),
+        })
         expect(aws.proxy.instances.size).toBe(0)
 
         const timerBooted = Promise.withResolvers()

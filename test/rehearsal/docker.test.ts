@@ -52,23 +52,29 @@ withOwnDocker('on Docker', () => {
     }, slow.timeout)
 
     const passed = ['create', 'moved', 'orphan', 'crash', 'timer', 'report', 'spare', 'collect'].map((name) => `ok      ${name}`)
-    it.concurrent.for(['if this test is killed', ...passed])('is killed after "%s", and its printed command cleans up', async (line, context) => {
-      const test = await startTest(context)
-      await test.reaches(line)
-      test.child.kill('SIGKILL')
-      const { err } = await test.ended
-      expect(test.rehearsals()).toHaveLength(1)
-      await test.ok(printedCleanup(err))
-      expect(test.rehearsals()).toEqual([])
-    })
+    it.concurrent.for(['if this test is killed', ...passed])(
+      'is killed after "%s", and its printed command cleans up',
+      async (line, context) => {
+        const test = await startTest(context)
+        await test.reaches(line)
+        test.child.kill('SIGKILL')
+        const { err } = await test.ended
+        expect(test.rehearsals()).toHaveLength(1)
+        await test.ok(printedCleanup(err))
+        expect(test.rehearsals()).toEqual([])
+      },
+    )
 
-    it.concurrent.for(['ok      create', 'ok      orphan', 'ok      report'])('cleans up by itself after Ctrl-C at "%s"', async (line, context) => {
-      const test = await startTest(context)
-      await test.reaches(line)
-      process.kill(-test.child.pid, 'SIGINT')
-      const { status, out } = await test.ended
-      expect([status, checksWith('ok', out).at(-1), test.rehearsals()], out).toEqual([1, 'cleanup', []])
-    })
+    it.concurrent.for(['ok      create', 'ok      orphan', 'ok      report'])(
+      'cleans up by itself after Ctrl-C at "%s"',
+      async (line, context) => {
+        const test = await startTest(context)
+        await test.reaches(line)
+        process.kill(-test.child.pid, 'SIGINT')
+        const { status, out } = await test.ended
+        expect([status, checksWith('ok', out).at(-1), test.rehearsals()], out).toEqual([1, 'cleanup', []])
+      },
+    )
 
     it("has left exactly the other installation's boxes, which still run", async () => {
       expect([...theirs].filter((one) => one.endsWith(' running'))).toHaveLength(2)

@@ -19,11 +19,23 @@ it("passes the README's command, and inherits none of the user's coordinator set
     LEASEHOLD_DATABASE_URL: `${url.replace('http', 'postgres')}/real`,
     LEASEHOLD_APPSET_FILE: join(root, 'missing.yml'),
   })
-  const settings = { backends: { other: { provider: 'simulated' } }, fleets: { pool: { backend: 'other', size: 1 } }, notifications: { hook: { type: 'webhook', url } } }
+  const settings = {
+    backends: { other: { provider: 'simulated' } },
+    fleets: { pool: { backend: 'other', size: 1 } },
+    notifications: { hook: { type: 'webhook', url, secretEnv: 'HOME', events: ['lease.active'] } },
+  }
   computer.write({ '../.config/leasehold/leasehold.yml': JSON.stringify(settings) })
   await computer.ok(['backend', 'list'])
 
   expectPass(await computer.ok([...words, '--report', 'report.json']))
-  expect([computer.rehearsals(), requests, ['simulated.db', 'admin.token'].filter((name) => existsSync(join(root, name)))]).toEqual([[], [], []])
-  expect(JSON.parse(readFileSync(join(computer.folder, 'report.json'), 'utf8'))).toMatchObject({ provider: 'process', mode: 'full', passed: true })
+  expect([computer.rehearsals(), requests, ['simulated.db', 'admin.token'].filter((name) => existsSync(join(root, name)))]).toEqual([
+    [],
+    [],
+    [],
+  ])
+  expect(JSON.parse(readFileSync(join(computer.folder, 'report.json'), 'utf8'))).toMatchObject({
+    provider: 'process',
+    mode: 'full',
+    passed: true,
+  })
 })

@@ -37,11 +37,17 @@ it('warns if sweeps are off', async (context) => {
 
 it('skips what an older coordinator cannot check, and refuses --full for its backend', async (context) => {
   const { coordinator } = await open(context)
-  const { url } = await startGateway(coordinator.url, (request) => request.path.includes('/checks?') && { status: 404, body: { error: 'not_found', message: 'no route' } })
+  const { url } = await startGateway(
+    coordinator.url,
+    (request) => request.path.includes('/checks?') && { status: 404, body: { error: 'not_found', message: 'no route' } },
+  )
   const laptop = computerAt(newRoot(context), { LEASEHOLD_URL: url, LEASEHOLD_TOKEN: coordinator.token() })
   expect(checksWith('skipped', await laptop.ok(['backend', 'test', 'local']))).toEqual(['lookup', 'sweep'])
   expect(checksWith('skipped', await laptop.ok(['backend', 'test', 'secret-name']))).toEqual(['enter', 'lookup', 'sweep', 'armed', 'moved'])
-  expect(await laptop.cli(['backend', 'test', 'secret-name', '--full'])).toMatchObject({ status: 2, err: expect.stringContaining("coordinator's host") })
+  expect(await laptop.cli(['backend', 'test', 'secret-name', '--full'])).toMatchObject({
+    status: 2,
+    err: expect.stringContaining("coordinator's host"),
+  })
 })
 
 it('reports only fixed words and numbers, and refuses a bad path before it creates a box', async (context) => {
@@ -62,7 +68,10 @@ it("refuses --full if the credentials reach another account than the coordinator
   const { cli, root, rehearsals } = await open(context)
   using cloud = new DatabaseSync(join(root, 'simulated.db'), { timeout: 5000 })
   cloud.exec("update account set id = 'other'")
-  expect(await cli('backend test secret-name --full'.split(' '))).toMatchObject({ status: 1, err: expect.stringMatching(/they reach \S*other/) })
+  expect(await cli('backend test secret-name --full'.split(' '))).toMatchObject({
+    status: 1,
+    err: expect.stringMatching(/they reach \S*other/),
+  })
   expect(rehearsals()).toEqual([])
 })
 

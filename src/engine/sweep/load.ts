@@ -22,18 +22,29 @@ export interface SweepWork {
 
 const canList = (provider: Provider | undefined): provider is SweepWork['provider'] => provider?.list !== undefined
 
+/** A provider learns a backend's timing when it parses its settings, which a new process may not have done yet. */
+const marginOf = (provider: Provider, config: SweepWork['config']): number => {
+  try {
+    provider.parseConfig(config)
+  } catch {
+    // The sweep's first call reports invalid settings.
+  }
+  return marginMs(provider)
+}
+
 /** Undefined if this process cannot list the backend's provider. */
 export const sweepWork = (context: EngineContext, cleanup: CleanupRow, backend: BackendRow): SweepWork | undefined => {
   const provider = context.providers.get(backend.provider)
   if (!canList(provider)) return undefined
+  const config = JSON.parse(backend.config) as SweepWork['config']
   return {
     cleanup,
     backend,
     provider,
-    config: JSON.parse(backend.config) as Record<string, unknown>,
+    config,
     settings: context.sweepSettings(backend.provider),
     limits: orphanLimits(context),
-    marginMs: marginMs(provider),
+    marginMs: marginOf(provider, config),
   }
 }
 
