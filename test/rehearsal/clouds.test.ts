@@ -14,7 +14,7 @@ const rehearse = async (context, provider, fake, prepare) => {
   const root = newRoot(context)
   const machine = cloudGuest(root)
   const { settings = fake.settings, endDue = () => {} } = await prepare(async (...given) => machine.guest() ?? machine.boot(...given))
-  const clock = setInterval(endDue, 200)
+  const clock = setInterval(() => endDue(), 200)
   context.onTestFinished(async () => {
     clearInterval(clock)
     await machine.stop()

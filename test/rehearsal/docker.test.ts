@@ -70,7 +70,7 @@ withOwnDocker('on Docker', () => {
       async (line, context) => {
         const test = await startTest(context)
         await test.reaches(line)
-        process.kill(-test.child.pid, 'SIGINT')
+        process.kill(-Number(test.child.pid), 'SIGINT')
         const { status, out } = await test.ended
         expect([status, checksWith('ok', out).at(-1), test.rehearsals()], out).toEqual([1, 'cleanup', []])
       },

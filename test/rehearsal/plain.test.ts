@@ -84,7 +84,7 @@ it("reads a coordinator's backends from PostgreSQL", async (context) => {
 
 it('repeats an Azure create once after a restart, with the signed tag of its first call', async () => {
   const w = await azureEngine()
-  const create = w.provider.create
+  const create = w.provider.create.bind(w.provider)
   const outcomes = []
   w.provider.create = async (...given) => {
     outcomes.push(await create(...given))
