@@ -223,6 +223,16 @@ describe('the commands of applications', () => {
     await controller.round()
     expect(await applied).toMatchObject({ status: 1, out: expect.stringMatching(/^edge: failed: .*\n  web\.yml:1:\d+: /) as string })
   })
+
+  it('show warnings about volumes in the status of all applications', async () => {
+    const db = { image: 'db:1', volumes: ['data:/data'], restart: 'always', deploy: { update_config: { order: 'start-first' } } }
+    const files = { 'data.releases.yaml': releaseFile({ pg: {} }), 'pg.yml': JSON.stringify({ services: { db }, volumes: { data: {} } }) }
+    scratch.repository('repo').commit(files)
+    scratch.appSet({ name: 'data', automated: false })
+    await controller.later(180_000)
+    await controller.round()
+    expect((await prune('status')).out).toMatch(/Volume warnings:\n {2}data: service pg_db uses start-first.*\n\n/)
+  })
 })
 
 describe('prune apply against a fake coordinator', () => {

@@ -38,6 +38,8 @@ export interface FakeTask {
   state?: string
   desiredState?: string
   error?: string
+  /** The number of its node, from 1. */
+  node?: number
   /** Made of another template than the service has now. */
   old?: boolean
 }
@@ -170,10 +172,10 @@ export class FakeSwarm {
         const mode = service.spec['Mode'] as { Replicated?: { Replicas?: number }; Global?: unknown } | undefined
         const replicas = mode?.Global === undefined ? (mode?.Replicated?.Replicas ?? 1) : this.nodes
         const given = this.tasks.get(service.spec.Name) ?? Array.from({ length: replicas }, (): FakeTask => ({}))
-        return given.map(({ state = 'running', desiredState = 'running', error, old }, index) => ({
+        return given.map(({ state = 'running', desiredState = 'running', error, old, node }, index) => ({
           ID: `task${service.id}${index}${'r'.repeat(service.restarts ?? 0)}`,
           ServiceID: service.id,
-          NodeID: `node${(index % this.nodes) + 1}`,
+          NodeID: `node${node ?? (index % this.nodes) + 1}`,
           ...(mode?.Global === undefined && { Slot: (index % Math.max(1, replicas)) + 1 }),
           Status: { State: state, Message: state, ...(error !== undefined && { Err: error }) },
           DesiredState: desiredState,

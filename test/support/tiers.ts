@@ -50,7 +50,7 @@ const releaseOnly = [
   'test/providers/docker/engines.test.ts',
   'test/prune/loop/real-adoption.test.ts',
   'test/action/ssh.test.ts',
-  'test/prune/sweep/real-{data,rollout,swarm,wanted}.test.ts',
+  'test/prune/sweep/real-{data,remedies,rollout,swarm,wanted}.test.ts',
   'test/prune/sweep/upgrade.test.ts',
 ]
 

@@ -111,6 +111,7 @@ export const Leftovers = component(
 
 const Note = Type.Object({
   code: oneOf(['rolled-back', 'declared-but-unclaimed', 'claimed-twice', 'refused', 'failed', 'warning', 'doubt']),
+  topic: Type.Optional(oneOf(['volume'])),
   text: text(),
 })
 const named = Type.Object({ kind: oneOf(kinds), name: text() })

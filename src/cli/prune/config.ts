@@ -135,7 +135,7 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
     graceMs: settings.pruneGraceSeconds.value * 1000,
     ...(volumeSeconds !== null && { volumeGraceMs: volumeSeconds * 1000 }),
   }
-  const noWait = `${said(settings, 'pruneGraceSeconds')} is below its default, so volume pruning deletes volumes with their release instead of 7 days later: set --prune-volume-grace to choose the wait`
+  const noWait = `${said(settings, 'pruneGraceSeconds')} is below its default, so volume pruning deletes volumes with their release instead of 7 days later: add --prune-volume-grace 7d to restore the wait, or --prune-volume-grace 0 to confirm this`
   return {
     prune: {
       controllerId: settings.controllerId.value,

@@ -16,7 +16,7 @@ const stagePrefixes: Readonly<Partial<Record<PruneItemView['stage'], string>>> =
 const itemLines = ({ release, application, rule, stage, why, objects, volumes, notes }: PruneItemView): string[] => [
   `release ${release}${application === null ? '' : ` of application ${application}`}${rule === null ? '' : ` (${rule})`}: ${stagePrefixes[stage] ?? `${stage}: `}${why}`,
   ...objects.map((one) => `  - ${objectText(one)}${one.gone ? ' (gone)' : ''}`),
-  ...volumes.map((name) => `  - volume ${name}, with its data`),
+  ...volumes.map((name) => `  - volume ${name}, with its data${stage === 'retaining' ? '' : ', only where this stack created it'}`),
   ...notes.map((one) => `  . ${one}`),
 ]
 

@@ -135,6 +135,15 @@ export const notWell = (status: PruneStatusView): string[] => [
   }),
 ]
 
+/** The table has room for one note per application, which must not hide a risk to data. */
+const volumeWarningsText = ({ applications }: PruneStatusView): string => {
+  const lines = applications.flatMap(({ name, releases }) => {
+    const warnings = releases.flatMap((one) => one.notes).filter(({ topic }) => topic === 'volume')
+    return warnings.map(({ text }) => `  ${printable(`${name}: ${text}`)}\n`)
+  })
+  return lines.length === 0 ? '' : `\nVolume warnings:\n${lines.join('')}`
+}
+
 export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
   const now = cli.io.now()
   const head = cli.fields([
@@ -167,7 +176,7 @@ export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
   )
   const sweeps = status.sweeps.map((one) => `\n${pruneSweepText(one, now)}`).join('')
   const held = holds.length === 0 ? '' : `Prune is blocked by:\n${holds.join('')}`
-  return `${head}${faults}${empty}${applications}${status.swarms.length === 0 ? '' : `\n${swarms}`}${left === '' ? '' : `\nNot accounted for by the app set:\n${left}`}${held}${sweeps}`
+  return `${head}${faults}${empty}${applications}${volumeWarningsText(status)}${status.swarms.length === 0 ? '' : `\n${swarms}`}${left === '' ? '' : `\nNot accounted for by the app set:\n${left}`}${held}${sweeps}`
 }
 
 export const describeApplication = (cli: Cli, one: ApplicationView): string => {
@@ -183,7 +192,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
     ['health', healthText(one)],
     ['drift', one.drift],
     ['rollout', [rolloutIn(one)?.state, rolloutIn(one)?.why].filter(Boolean).join(': ') || null],
-    ['volume prune', policy.pruneVolumes ? volumeWait(one.name, rolloutIn(one)?.services ?? []) : null],
+    ['volume prune', policy.pruneVolumes && !policy.disposable ? volumeWait(one.name, rolloutIn(one)?.services ?? []) : null],
     ['swarm', `${swarmText(one.swarm)}${one.clusterId === null ? '' : ` (${one.clusterId})`}`],
     [
       'source',

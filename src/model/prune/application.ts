@@ -31,6 +31,8 @@ export type NoteCode =
 
 export interface Note {
   code: NoteCode
+  /** Set on warnings about the data in a volume. */
+  topic?: 'volume'
   text: string
 }
 

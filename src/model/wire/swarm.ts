@@ -13,6 +13,7 @@ export interface FaultView {
 
 export interface NoteView {
   code: 'rolled-back' | 'declared-but-unclaimed' | 'claimed-twice' | 'refused' | 'failed' | 'warning' | 'doubt'
+  topic?: 'volume'
   text: string
 }
 

@@ -34,6 +34,8 @@ export interface SwarmNode extends SwarmObject<NodeSpec> {
   /** `ready`, `down`, `unknown`, `disconnected`. */
   state: string
   hostname: string
+  /** The values that placement constraints match, by key. */
+  attributes: ReadonlyMap<string, string>
 }
 /** A task is a container that a node runs, or is about to run, for a service. */
 export interface SwarmTask {
@@ -134,8 +136,24 @@ const plain = (value: unknown): SwarmObject<NamedSpec> => {
 
 const nodeOf = (value: unknown): SwarmNode => {
   const raw = rawOf(value)
-  const hostname = text(rawOf(raw['Description'])['Hostname'])
-  return { ...withSpec<NodeSpec>(value), name: hostname, hostname, state: text(rawOf(raw['Status'])['State']) }
+  const node = withSpec<NodeSpec>(value)
+  const description = rawOf(raw['Description'])
+  const platform = rawOf(description['Platform'])
+  const status = rawOf(raw['Status'])
+  const hostname = text(description['Hostname'])
+  const prefixed = (prefix: string, labels: unknown) =>
+    Object.entries(labelsOf(labels)).map(([key, one]) => [`${prefix}.${key}`, one] as const)
+  const attributes = new Map<string, string>([
+    ['node.id', node.id],
+    ['node.hostname', hostname],
+    ['node.ip', text(status['Addr'])],
+    ['node.role', text(node.spec.Role)],
+    ['node.platform.os', text(platform['OS'])],
+    ['node.platform.arch', text(platform['Architecture'])],
+    ...prefixed('node.labels', node.labels),
+    ...prefixed('engine.labels', rawOf(description['Engine'])['Labels']),
+  ])
+  return { ...node, name: hostname, hostname, state: text(status['State']), attributes }
 }
 
 const serviceOf = (value: unknown): SwarmService => {

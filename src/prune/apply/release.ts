@@ -82,12 +82,8 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   const writes = [servicesToWrite(situation.objects, situation.plan)]
   const scope = input.writerScope ?? { controllerId, own: [objects], others: [] }
   const writers = checkWriters(situation.objects, situation.plan, { ...scope, observation, records: read.records.releases })
-  const why = [
-    ...whyRefused(situation, asked),
-    ...writers.refusals,
-    ...writers.waits,
-    ...portRefusals({ writes, swarm: observation.objects, dropped: new Map() }).flat(),
-  ]
+  const conflicts = [...portRefusals({ writes, swarm: observation.objects, dropped: new Map() }).flat(), ...writers.refusals]
+  const why = [...whyRefused(situation, asked), ...conflicts.map(({ text }) => text), ...writers.waits]
   if (why.length > 0) return { kind: 'refused', why }
   if (input.approved === null && adopts(situation.diff)) return { kind: 'refused', why: [needsApproval] }
   const notes: string[] = []

@@ -3,7 +3,7 @@ import type { Application } from '../../model/prune/app-set.ts'
 import { specHash } from '../../model/prune/application.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
-import type { NodesOfVolume } from '../../model/prune/swarm/writer-text.ts'
+import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
 import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
 import type { Reach } from '../volumes/reach.ts'
 import { withReusedVolumes } from '../volumes/reused.ts'
@@ -46,7 +46,7 @@ export const plannerFor =
     const { loop, swarms, leader, reach } = context
     const [now, snapshot] = await Promise.all([loop.store.now(), reading])
     const others = context.declared()
-    const plan = (nodesOf?: NodesOfVolume): Promise<PlannedApplication> =>
+    const plan = (locations?: VolumeLocations): Promise<PlannedApplication> =>
       planWithOldVolumes(
         (oldVolumes) =>
           planApplication(application, rendered, snapshot, {
@@ -56,7 +56,7 @@ export const plannerFor =
             others: context.declared(),
             rendered: context.rendered(place.clusterId),
             oldVolumes,
-            nodesOf,
+            locations,
           }),
         async (volume) => {
           const writer = await swarms.writer(place, () => leader.isLeader(), entry.abort.signal)
@@ -64,7 +64,7 @@ export const plannerFor =
           return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
         },
       )
-    const planned = await planWithVolumeNodes(plan, { store: loop.store, signal: entry.abort.signal }, place, snapshot)
+    const planned = await planWithVolumeNodes(plan, { store: loop.store, signal: entry.abort.signal, rendered }, place, snapshot)
     if (snapshot.records.kind === 'read')
       noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })
     checkRollout(entry, planned, snapshot, now, context.graceMs)

@@ -3,7 +3,7 @@ import type { SyncPolicy } from '../../model/prune/app-set.ts'
 import { nameIn } from '../../model/prune/diff/observed.ts'
 import type { ReleasePlan } from '../../model/prune/diff/plan.ts'
 import type { VolumeOwners } from '../../model/prune/swarm/allow.ts'
-import type { PortQuestion } from '../../model/prune/swarm/published-ports.ts'
+import type { Dropped, DroppedServices } from '../../model/prune/swarm/dropped.ts'
 import { mountsOf } from '../../model/prune/sweep/node-volumes.ts'
 import { claimsOf, type ReleaseRecords } from '../records/read.ts'
 import type { Snapshot } from './snapshots.ts'
@@ -35,15 +35,17 @@ export const droppedServices = (
   policy: SyncPolicy,
   plans: readonly ReleasePlan[],
   orphaned: readonly ReleaseRecords[],
-): PortQuestion['dropped'] => {
-  const missing = (optIn: 'prune' | 'pruneResources'): string[] => ([optIn, 'pruneFirst'] as const).filter((key) => !policy[key])
-  const dropped = new Map<string, string[]>()
+): DroppedServices => {
+  const when = policy.pruneFirst ? 'before-apply' : 'after-apply'
+  const dropped = new Map<string, Dropped>()
   for (const { kind, name, action } of plans.flatMap((plan) => plan.entries))
-    if (kind === 'service' && action === 'delete') dropped.set(name, missing('pruneResources'))
+    if (kind === 'service' && action === 'delete') dropped.set(name, { pruned: policy.pruneResources ? when : 'never' })
   const { services } = observation.objects
-  for (const { kind, name, object } of orphaned.flatMap(claimsOf)) {
-    const live = kind === 'service' && services.ok ? services.list.find(({ Spec }) => nameIn(Spec) === name) : undefined
-    if (live !== undefined && live.ID === (object ?? live.ID)) dropped.set(name, missing('prune'))
-  }
+  for (const records of orphaned)
+    for (const { kind, name, object } of claimsOf(records)) {
+      const live = kind === 'service' && services.ok ? services.list.find(({ Spec }) => nameIn(Spec) === name) : undefined
+      if (live !== undefined && live.ID === (object ?? live.ID))
+        dropped.set(name, { pruned: policy.prune ? when : 'never', release: records.release })
+    }
   return dropped
 }

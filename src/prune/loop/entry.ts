@@ -71,6 +71,8 @@ export interface Entry {
   deferredRequest: string | null
   /** The commit whose apply waits for dropped objects to be deleted (`pruneFirst`); null if there is none. */
   prunesFirstAt: string | null
+  /** The `refusalCauses` of the plan in `shown`; empty until this process has planned. */
+  refusalCauses: readonly (string | null)[]
   /** A commit that a sweep resolved (null if that failed) and that no reconciliation has seen yet. */
   newer: { commit: string | null } | null
   /** Aborts its work when it leaves the app set or this process is no longer active. */
@@ -144,6 +146,7 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
     request: row?.request ?? null,
     deferredRequest: null,
     prunesFirstAt: null,
+    refusalCauses: [],
     newer: null,
     abort: new AbortController(),
     hurry: new AbortController(),

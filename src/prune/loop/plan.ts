@@ -15,7 +15,7 @@ import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published
 import { subnetRefusals } from '../../model/prune/swarm/subnets.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { withVersions } from '../../model/prune/swarm/versions.ts'
-import type { NodesOfVolume } from '../../model/prune/swarm/writer-text.ts'
+import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
 import type { Signer } from '../records/keys.ts'
 import type { RenderedRelease } from '../render-releases.ts'
@@ -31,6 +31,8 @@ export interface PlannedPart extends RenderedRelease {
   notes: Note[]
   /** Why the release must not be applied; empty if it may be. */
   refusals: string[]
+  /** For each refusal, the live service that causes it; null if it has another cause. */
+  refusalCauses: (string | null)[]
   /** Why its apply must wait for a volume; empty if it need not. */
   waits: string[]
 }
@@ -61,7 +63,7 @@ export interface PlanAround {
   /** The releases that this process has rendered for the Swarm. A concurrent first sync has left no records yet. */
   rendered?: readonly ReleaseObjects[]
   oldVolumes?: OldVolumes
-  nodesOf?: NodesOfVolume | undefined
+  locations?: VolumeLocations | undefined
 }
 
 const unclaimedNote = (application: string, release: string): Note => ({
@@ -114,7 +116,7 @@ export const planApplication = (
     observation: snapshot.observation,
     records: records?.releases ?? [],
     dropped,
-    nodesOf: around.nodesOf,
+    locations: around.locations,
   }
   const newNetworks = plans.map(({ one, planned }) => networksToCreate(one.objects, planned.plan))
   const parts = plans.map(({ one, planned }, index): PlannedPart => {
@@ -126,7 +128,8 @@ export const planApplication = (
     const overlaps = subnetRefusals(newNetworks[index] ?? [], newNetworks.slice(0, index).flat())
     const volumes = volumeRefusals(one.objects, application.allow, owners)
     const writers = checkWriters(one.objects, planned.plan, writerInput)
-    const refused = [...new Set([...planned.refusals, ...overlaps, ...volumes, ...writers.refusals, ...(portClashes[index] ?? [])])]
+    const conflicts = [...(portClashes[index] ?? []), ...writers.refusals]
+    const refused = [...new Set([...planned.refusals, ...overlaps, ...volumes, ...conflicts.map(({ text }) => text)])]
     const oldRecords = snapshot.observation.releases.swarmcliRecords(one.entry.name)
     const warnings = [...oldControllerWarning(one.entry.name, oldRecords), ...one.warnings.map(faultLine)]
     const refusals = [...claimed, ...refused]
@@ -136,12 +139,14 @@ export const planApplication = (
       ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
       ...(planned.unclaimed ? [unclaimedNote(application.name, one.entry.name)] : []),
       ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
-      ...[...writers.warnings, ...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
+      ...writers.warnings.map((text): Note => ({ code: 'warning', topic: 'volume', text })),
+      ...[...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
     ]
     const objects = withVersions(one.objects, signer.digest, ({ kind, base }) =>
       planned.versioned.some((each) => each.kind === kind && each.base === base),
     )
-    return { ...one, objects, planned, notes, refusals, waits: writers.waits }
+    const refusalCauses = refusals.map((refusal) => conflicts.find(({ text }) => text === refusal)?.causedBy ?? null)
+    return { ...one, objects, planned, notes, refusals, refusalCauses, waits: writers.waits }
   })
   const planned = parts.map((one) => one.planned)
   return {

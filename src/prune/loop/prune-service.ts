@@ -6,7 +6,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import type { Application } from '../../model/prune/app-set.ts'
 import type { OldVolume } from '../../model/prune/diff/volumes.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
-import type { NodesOfVolume } from '../../model/prune/swarm/writer-text.ts'
+import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
 import {
   applicationRow,
   appSetRow,
@@ -118,15 +118,15 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     const around = { clusterId, controllerId, signer: identity.signer, others }
     const snapshot = await snapshots.after(askedMs)
     const readOnly = { ...around, swarm, signal, trustedKeys: [], epoch: 0, ownsLease: () => false, now: () => store.now() }
-    const plan = (nodesOf?: NodesOfVolume): Promise<PlannedApplication> =>
+    const plan = (locations?: VolumeLocations): Promise<PlannedApplication> =>
       planWithOldVolumes(
-        (oldVolumes) => planApplication(application, rendered.rendered, snapshot, { ...around, oldVolumes, nodesOf }),
+        (oldVolumes) => planApplication(application, rendered.rendered, snapshot, { ...around, oldVolumes, locations }),
         async (volume) => {
           const old = await findOldVolume(parts.reach, readOnly, snapshot.observation.tasks, volume)
           return old.state === 'unknown' ? lastCheckOf(row, volume.name) : old
         },
       )
-    const planned = await planWithVolumeNodes(plan, { store, signal }, found.place, snapshot)
+    const planned = await planWithVolumeNodes(plan, { store, signal, rendered: rendered.rendered }, found.place, snapshot)
     const images = createImages({ swarm, signal }, context.logins?.(application.registryAuth), [])
     const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned.parts)))]
     const now = await store.now()

@@ -281,6 +281,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     ...planShown(specHash, planned),
     waitsForPerson: decision.kind === 'wait-for-person',
   })
+  entry.refusalCauses = planned.parts.flatMap((part) => part.refusalCauses)
   switch (decision.kind) {
     case 'nothing':
       return { end: { outcome: 'unchanged', text: 'no changes to apply', failed: false }, synced: planned.sync === 'synced' }

@@ -127,7 +127,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
       swarm,
       clusterId,
       trustedKeys,
-      observed: ({ tasks }) => recordPlaces(store, { swarm, clusterId, signal }, tasks.ok ? tasks.list : []),
+      observed: ({ objects: { services }, tasks }) => recordPlaces(store, { swarm, clusterId, signal }, { services, tasks }),
       ended: (snapshot) => recordOwned(context, { name, swarm, clusterId }, snapshot),
       monotonic: () => time.monotonic(),
       signal,

@@ -64,7 +64,10 @@ export const beforeApply = async (
       one,
     ),
   )
-  if (back !== undefined) return { kind: 'restore', why: `the sync is waiting for removal ${back.id} of ${back.release} to be cancelled` }
+  if (back !== undefined) {
+    const waits = planned.parts.flatMap((part) => part.waits)
+    return { kind: 'restore', why: [`the sync is waiting for removal ${back.id} of ${back.release} to be cancelled`, ...waits].join('; ') }
+  }
   if (!application.syncPolicy.pruneFirst || planned.sync === 'synced') return { kind: 'apply' }
 
   const snapshot = await place.snapshots.within(0)

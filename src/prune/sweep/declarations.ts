@@ -4,13 +4,15 @@ import type { Rollout, RolloutHistory } from '../../model/prune/rollout/types.ts
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { countsAsPlan, type GateApplication, type GateSnapshot } from '../../model/prune/sweep/gate.ts'
 import type { Progress } from '../../model/prune/sweep/ordering.ts'
-import type { PruneRule, UnitObject } from '../../model/prune/sweep/unit.ts'
+import type { PruneRule, Unit, UnitObject } from '../../model/prune/sweep/unit.ts'
 import { namesIn } from '../../model/prune/sweep/wanted.ts'
 import { applicationFactsOf, type Entry } from '../loop/entry.ts'
 
 export interface Declaration extends GateApplication {
   policy: SyncPolicy
   progress: Progress
+  /** For each refusal of its current commit, the live service that causes it; null if it has another cause. */
+  refusalCauses: readonly (string | null)[]
   /** Its current commit is deployed at its destination. */
   converged: boolean
   rollout: Rollout
@@ -42,6 +44,7 @@ export const declarationOf = (entry: Entry, found: string | null): Declaration =
     ...gate,
     policy,
     progress,
+    refusalCauses: current && shown.sync === 'out-of-sync' ? entry.refusalCauses : [],
     converged: synced,
     rollout: entry.rollout,
     history: entry.rolloutHistory,
@@ -61,12 +64,21 @@ export const basisOf = ({ applications, ...rest }: Declarations): string =>
       one.commit,
       one.plan,
       one.progress,
+      one.refusalCauses,
       one.converged,
       one.unread,
       one.rollout.state,
       one.rollout.services.some((service) => service.blocksVolumes),
     ]),
   ])
+
+/** Whether `syncPolicy.disposable` covers the dropped release now. */
+export const isDisposable = (
+  { applications }: Declarations,
+  { application, rule, release }: Pick<Unit, 'application' | 'rule' | 'release'>,
+): boolean =>
+  rule === 'orphaned' &&
+  applications.some((one) => one.application === application && one.policy.disposable && one.history.disposable?.includes(release))
 
 export const sameName = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase()
 

@@ -1,8 +1,9 @@
 /** Records a removal's neighbours, compares them while its services are stopped, and restarts the servers that an outage ended. */
-import { nameIn, networksIn, type LiveObject } from '../../model/prune/diff/observed.ts'
+import { labelOf, nameIn, networksIn, type LiveObject } from '../../model/prune/diff/observed.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import { isUp, restartText } from '../../model/prune/health.ts'
 import { roleOf } from '../../model/prune/role.ts'
+import { uidLabel } from '../../model/prune/swarm/stamp.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
 import {
   compareNeighbour,
@@ -10,17 +11,18 @@ import {
   isUnchanged,
   neighbourOf,
   staysDown,
+  successorsFor,
   whileChanged,
   type LiveService,
 } from '../../model/prune/sweep/neighbours.ts'
 import { runsNothing } from '../../model/prune/sweep/scale-first.ts'
 import { scaledService } from '../../model/prune/sweep/specs.ts'
-import type { Neighbour, Outage } from '../../model/prune/sweep/unit.ts'
+import type { Neighbour, Outage, PruneRemoval } from '../../model/prune/sweep/unit.ts'
 import type { NamedSpec } from '../../providers/swarm/index.ts'
 import { withdrawnPruneRemovals } from '../../store/prune/removals.ts'
 import { observeServices } from '../apply/observe.ts'
 import { Paused, type Sweep } from './context.ts'
-import type { Declaration } from './declarations.ts'
+import { isDisposable, type Declaration } from './declarations.ts'
 import { audit, note, save, type Journal } from './journal.ts'
 
 /** How long a restored service gets to accept connections before its clients are restarted. */
@@ -44,6 +46,31 @@ const readServices = async (sweep: Sweep, where: readonly { clusterId: string | 
   return known(({ clusterId, name }) => found.get(`${clusterId} ${name}`))
 }
 
+const ownerOf = ({ declared }: Sweep, removal: PruneRemoval): Declaration | undefined =>
+  declared.applications.find((one) => one.application === removal.application)
+
+/** The other releases of its application do not depend on a disposable one. */
+const isSiblingOfDisposable = (sweep: Sweep, removal: PruneRemoval, { application }: { application: string }): boolean =>
+  application === removal.application && isDisposable(sweep.declared, { ...removal, rule: removal.body.rule })
+
+/** Records the successors that the neighbour waits for. Neither a restarted controller nor a deleted predecessor would show them. */
+const withSuccessors = (sweep: Sweep, removal: PruneRemoval, neighbour: Neighbour, { live }: LiveService): Neighbour => {
+  const owner = ownerOf(sweep, removal)
+  const services = sweep.place.snapshots.last()?.observation.objects.services
+  if (owner?.progress !== 'prune-first' || !services?.ok) return neighbour
+  const droppedIds = Object.keys(owner.history.droppedAt ?? {})
+  const dropped = services.list.filter(({ ID, Spec }) => droppedIds.includes(ID) || droppedIds.includes(labelOf(Spec, uidLabel) ?? ''))
+  const declared = owner.releases.flatMap((one) => one.services)
+  const successors = successorsFor(live, declared, { dropped, services: services.list })
+  return successors.length === 0 ? neighbour : { ...neighbour, successors }
+}
+
+/** `pruneFirst` plans this neighbour's outage, unless the successor has since been dropped or refused. */
+const awaitsSuccessor = (owner: Declaration | undefined, { successors = [] }: Neighbour): boolean => {
+  if (successors.length === 0 || !owner?.policy.pruneFirst || owner.refusalCauses.length > 0) return false
+  return owner.unread === true || owner.releases.some(({ services }) => services.some(({ Name }) => successors.includes(Name)))
+}
+
 /**
  * The steady services of the same application, or on a network of the services to stop. No spec names the ingress network.
  * @throws Paused if they cannot be read, or one is still starting
@@ -56,7 +83,8 @@ export const findNeighbours = async ({ sweep, removal, context }: Journal, servi
   const networks = new Set(stopping.flatMap(({ Spec }) => networksIn(Spec)))
   const isOwn = ({ application, formerNames }: Declaration): boolean => [application, ...formerNames].includes(removal.application)
   const near = sweep.declared.applications.filter(
-    (one) => one.progress !== 'prune-first' && (isOwn(one) || one.clusterId === sweep.clusterId),
+    (one) =>
+      one.progress !== 'prune-first' && !isSiblingOfDisposable(sweep, removal, one) && (isOwn(one) || one.clusterId === sweep.clusterId),
   )
   const find = await readServices(sweep, near)
   if (!find.read) throw new Paused(find.why)
@@ -82,7 +110,8 @@ export const findNeighbours = async ({ sweep, removal, context }: Journal, servi
         }
         if (isStarting(candidate, clock))
           throw new Paused(`waiting for service ${name} to start, to see whether it needs the dropped services`)
-        return neighbourOf(candidate, clock) ?? []
+        const neighbour = neighbourOf(candidate, clock)
+        return neighbour === null ? [] : withSuccessors(sweep, removal, neighbour, service)
       })
   })
 }
@@ -91,17 +120,25 @@ export const findNeighbours = async ({ sweep, removal, context }: Journal, servi
  * Compares the neighbours while a stopped service remains, and notes an outage in the removal.
  * @returns why no service may be deleted now; null if all neighbours are up
  */
-export const compareNeighbours = async ({ sweep, removal: { body }, context }: Journal): Promise<string | null> => {
-  const { neighbours = [], overrides = [] } = body
-  if (neighbours.length === 0 || body.members.every((one) => one.kind !== 'service' || one.gone)) return null
-  const find = await readServices(sweep, neighbours)
+export const compareNeighbours = async ({ sweep, removal, context }: Journal): Promise<string | null> => {
+  const { body } = removal
+  const { neighbours: recorded = [], overrides = [] } = body
+  if (recorded.length === 0 || body.members.every((one) => one.kind !== 'service' || one.gone)) return null
+  const find = await readServices(sweep, recorded)
   if (!find.read) return find.why
+  const neighbours = recorded.map((one) => {
+    const service = find.value(one)
+    return service === undefined ? one : withSuccessors(sweep, removal, one, service)
+  })
   const clock = { now: await context.now(), graceMs: sweep.pruning.graceMs }
   const declarationOf = ({ application }: Neighbour) => sweep.declared.applications.find((one) => one.application === application)
   const compared = neighbours.flatMap((one) => {
     const service = find.value(one)
     const isExempt =
-      declarationOf(one)?.progress === 'prune-first' || overrides.some(({ services }) => services?.failing.includes(one.name))
+      declarationOf(one)?.progress === 'prune-first' ||
+      awaitsSuccessor(ownerOf(sweep, removal), one) ||
+      isSiblingOfDisposable(sweep, removal, one) ||
+      overrides.some(({ services }) => services?.failing.includes(one.name))
     return isExempt || service === undefined || !isUnchanged(one, service) ? [] : [compareNeighbour(one, service, clock)]
   })
   body.neighbours = neighbours.map((one) => {

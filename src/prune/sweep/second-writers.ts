@@ -1,14 +1,22 @@
-/** Finds the stopped services that a cancelled removal must leave at zero, because another service has their volume now. */
+/** Finds the stopped services that a cancelled removal must leave at zero, because another service or a stopping task has their volume. */
 import { labelOf, nameIn, type LiveObject } from '../../model/prune/diff/observed.ts'
 import { readManifest } from '../../model/prune/manifest.ts'
 import { uidLabel } from '../../model/prune/swarm/stamp.ts'
 import { volumeMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
-import { whyNotRestored, type Origin, type RestoreBlock } from '../../model/prune/swarm/writers.ts'
+import { stoppingText } from '../../model/prune/swarm/writer-text.ts'
+import { stoppingWriters, whyNotRestored, type Origin } from '../../model/prune/swarm/writers.ts'
 import { inspectedForMs } from '../../model/prune/sweep/verdict.ts'
 import { applicationBehind } from '../loop/ownership.ts'
+import { nodesOn } from '../volumes/nodes.ts'
 import type { Journal } from './journal.ts'
 import { serviceIds } from './member.ts'
 import type { Users } from './object-facts.ts'
+
+interface RestoreBlock {
+  /** `wait`: the restore is retried. `skip`: the service stays at zero. */
+  kind: 'wait' | 'skip'
+  why: string
+}
 
 /**
  * @returns the reason for each, by service id
@@ -35,13 +43,16 @@ export const secondWriters = async (journal: Journal, stopped: readonly LiveObje
     return { owner: ownNames.includes(application) ? 'own' : 'other', specAtDrop }
   }
   const members = serviceIds(journal)
-  const swarm = {
-    services: services.list.filter(({ ID }) => !members.includes(ID)),
-    tasks: tasks.list.filter(({ serviceId }) => !members.includes(serviceId)),
-  }
+  const swarm = { services: services.list, tasks: tasks.list }
+  const others = { ...swarm, services: services.list.filter(({ ID }) => !members.includes(ID)) }
   for (const { ID, Spec } of stopped) {
-    const block = whyNotRestored(Spec, swarm, originOf)
-    if (block !== null) blocked.set(ID, block)
+    const why = whyNotRestored(Spec, others, originOf)
+    const [stopping] = stoppingWriters(Spec, swarm)
+    if (why !== null) blocked.set(ID, { kind: 'skip', why })
+    else if (stopping !== undefined) {
+      const cause = stoppingText(stopping, await nodesOn(journal.context))
+      blocked.set(ID, { kind: 'wait', why: `the restore of service ${nameIn(Spec)} waits, because ${cause}` })
+    }
   }
   return blocked
 }

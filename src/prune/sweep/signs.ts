@@ -2,15 +2,16 @@
 import { iso } from '../../lib/iso-time.ts'
 import { nameIn } from '../../model/prune/diff/observed.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
+import { removeCommand } from '../../model/prune/swarm/dropped.ts'
 import { sharesHostPort } from '../../model/prune/swarm/published-ports.ts'
 import { sameHold, type HoldOverride } from '../../model/prune/sweep/gate.ts'
 import { outageText, templateDigest } from '../../model/prune/sweep/neighbours.ts'
-import { needsRollout } from '../../model/prune/sweep/ordering.ts'
+import { isOnlyCause, needsRollout } from '../../model/prune/sweep/ordering.ts'
 import { noWait, rolloutWait, type RolloutWait } from '../../model/prune/sweep/rollout-wait.ts'
 import type { Neighbour, PruneRemoval, Unit, UnitObject, Wanted } from '../../model/prune/sweep/unit.ts'
 import { Paused, type Sweep } from './context.ts'
 import { applicationsWanting } from './object-facts.ts'
-import type { Declaration } from './declarations.ts'
+import { isDisposable, type Declaration } from './declarations.ts'
 
 /** Those of a release's objects and volumes that a declaration wants. */
 export const wantedIn = (
@@ -46,7 +47,7 @@ export const hostPortHint = (
   const starting = declaration?.rollout.services.flatMap((one) => (one.state === 'progressing' ? [one.service] : [])) ?? []
   const specs = declaration?.releases.flatMap((one) => one.services).filter(({ Name }) => starting.includes(Name)) ?? []
   const holder = dropped.find(({ id, spec }) => specs.some((one) => sharesHostPort({ ID: id, Spec: spec }, one)))
-  return holder === undefined ? '' : `, or set syncPolicy.pruneFirst, because service ${holder.name} still has the host port`
+  return holder === undefined ? '' : `, or ${removeCommand(holder.name)}, because that service still has the host port`
 }
 
 const overridesOf = (sweep: Sweep, declaration: Declaration): HoldOverride[] =>
@@ -67,17 +68,16 @@ interface RolloutTerms extends RolloutWait {
 }
 
 /** What a unit's deletion still needs from the rollouts of its application or its successors, or else the evidence that it needs nothing. */
-export const rolloutTerms = (
-  sweep: Sweep,
-  unit: Dropped,
-  kept: readonly HoldOverride[] = [],
-  comparedSince: number | null = null,
-): RolloutTerms => {
+export const rolloutTerms = (sweep: Sweep, unit: Dropped & Pick<Unit, 'release'>, removal?: PruneRemoval): RolloutTerms => {
   const terms: RolloutTerms = { ...noWait, proof: [] }
+  if (isDisposable(sweep.declared, unit)) return terms
+  const kept = removal?.body.overrides ?? []
+  const comparedSince = removal?.body.neighbours === undefined ? null : removal.body.scaledAt
   for (const declaration of dependentsOf(sweep, unit)) {
     const { application, rollout } = declaration
     const overrides = overridesOf(sweep, declaration)
-    const wait = rolloutWait(declaration, { ...unit, overrides: [...overrides, ...kept], comparedSince })
+    const blocksApply = isOnlyCause(removal, declaration.refusalCauses)
+    const wait = rolloutWait(declaration, { ...unit, overrides: [...overrides, ...kept], comparedSince, blocksApply })
     terms.stoppedBy ??= wait.stoppedBy
     terms.waitsFor ??= wait.waitsFor
     terms.settling ??= wait.settling
@@ -88,8 +88,8 @@ export const rolloutTerms = (
   return terms
 }
 
-export const removalTerms = (sweep: Sweep, { application, body }: PruneRemoval): RolloutTerms =>
-  rolloutTerms(sweep, { ...body, application }, body.overrides, body.neighbours === undefined ? null : body.scaledAt)
+export const removalTerms = (sweep: Sweep, removal: PruneRemoval): RolloutTerms =>
+  rolloutTerms(sweep, { ...removal.body, application: removal.application, release: removal.release }, removal)
 
 /**
  * Reads the application's services and tasks again before a deletion.

@@ -16,7 +16,7 @@ import { departed, stampForSweep, type Candidate, type OwnedRelease, type Spared
 import { known, listedKinds, type ByKind, type RunningObject } from '../../model/prune/sweep/facts.ts'
 import type { Gate } from '../../model/prune/sweep/gate.ts'
 import { networksLeft, removalOf } from '../../model/prune/sweep/removal-order.ts'
-import { orderingOf } from '../../model/prune/sweep/ordering.ts'
+import { isOnlyCause, orderingOf, type Progress } from '../../model/prune/sweep/ordering.ts'
 import { anonymousVolumesOf } from '../../model/prune/sweep/specs.ts'
 import { beginWalk, byKind, endWalk, isDone, undeclaredIn, walk, walkFolded } from '../../model/prune/sweep/undeclared.ts'
 import {
@@ -35,7 +35,7 @@ import type { Observation } from '../apply/observe.ts'
 import { applicationBehind } from '../loop/ownership.ts'
 import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/read.ts'
 import type { Sweep, SweepParts } from './context.ts'
-import { sameName, type Declaration } from './declarations.ts'
+import { isDisposable, sameName, type Declaration } from './declarations.ts'
 import { externalsOf, factsOf, runningOf } from './object-facts.ts'
 import { droppedAtOf, hostPortHint, outageIn, removalTerms, rolloutTerms, takenOverIn, wantedIn } from './signs.ts'
 import { volumesLeftBy, volumesOf } from './volumes-left.ts'
@@ -117,9 +117,9 @@ const anonymousVolumeNotes = ({ name, spec }: Found['objects'][number]): string[
     : [`service ${name} loses the data in its anonymous volumes (${paths}) when scaled to zero or deleted, even without volume pruning`]
 }
 
-const isDisposable = ({ declared }: Sweep, { application, rule, release }: Pick<Unit, 'application' | 'rule' | 'release'>): boolean =>
-  rule === 'orphaned' &&
-  declared.applications.some((one) => one.application === application && one.policy.disposable && one.history.disposable?.includes(release))
+/** A disposable release needs only the apply, whatever the health of the others. A removal that blocks the apply cannot wait for it. */
+const progressFor = ({ progress, converged, refusalCauses }: Declaration, { removal }: Found, disposable: boolean): Progress =>
+  (disposable && converged) || isOnlyCause(removal, refusalCauses) ? 'applied' : progress
 
 /** Each object needs its own proof of ownership, even when the whole release is deleted. */
 const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: SurveyInput, found: Found): Unit => {
@@ -152,7 +152,12 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
   const order = removalOf({ clusterId, release, uid, objects: ownedObjects, records: [], volumes: 'keep', ownStack: null })
   const objects = order.kind === 'members' ? (order.members as readonly UnitObject[]) : []
   const declaration = sweep.declared.applications.find((one) => one.application === application)
-  const inSet = declaration && { name: application, automated: declaration.policy.automated, progress: declaration.progress }
+  const disposable = isDisposable(sweep.declared, { application, rule, release })
+  const inSet = declaration && {
+    name: application,
+    automated: declaration.policy.automated,
+    progress: progressFor(declaration, found, disposable),
+  }
   const volumeNames = volumes === 'delete' ? volumesToDelete(records, volumesLeft) : []
   const adoptedVolumes = claims.flatMap(({ object, name }) => (object === adoptedVolume && volumeNames.includes(name) ? [name] : []))
   const adopted = [
@@ -160,7 +165,6 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     ...adoptedVolumes.map((name) => ({ kind: 'volume' as const, name })),
   ]
   const outage = found.removal ? null : outageIn(sweep, withdrawn, found, objects)
-  const disposable = isDisposable(sweep, { application, rule, release })
   const ordering = orderingOf({
     outage,
     rule,
@@ -177,7 +181,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     droppedAt: droppedAtOf(sweep, found, rule === 'undeclared' ? objects.map(({ id }) => id) : [uid]),
     hasAnonymousVolumes: ownedObjects.some(({ spec }) => anonymousVolumesOf(spec).length > 0),
   }
-  const rollout = found.removal ? removalTerms(sweep, found.removal) : rolloutTerms(sweep, { application, rule, ...drop })
+  const rollout = found.removal ? removalTerms(sweep, found.removal) : rolloutTerms(sweep, { application, rule, release, ...drop })
   const unworked = rollout.waitsFor && (outage ?? `${rollout.waitsFor}${hostPortHint(declaration, ownedObjects)}`)
   const effect = rule === 'undeclared' ? 'is kept' : 'protects the whole release'
   const stoppedBy = labelled.map((one) => `${objectText(one)} ${effect}: ${one.kept}`).join('; ') || (rollout.stoppedBy && unworked)
@@ -360,7 +364,7 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
     if (reason !== 'orphaned' || volumes === 'keep' || gate.ground.declared.some((one) => one.application === application)) return []
     const lost = new Set(
       candidates
-        .filter((one) => one.application === application && !isDisposable(sweep, { ...one, rule: one.reason }))
+        .filter((one) => one.application === application && !isDisposable(sweep.declared, { ...one, rule: one.reason }))
         .map(({ uid }) => uid),
     )
     return input.records.releases

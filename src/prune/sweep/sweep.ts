@@ -10,6 +10,7 @@ import { openPruneRemovals, recentPruneRemovals, withdrawnPruneRemovals } from '
 import { advanceAll } from './advance.ts'
 import { fenced, type Sweep } from './context.ts'
 import { basisOf, declaresAgain } from './declarations.ts'
+import { withForeignVolumes } from './foreign-volumes.ts'
 import { surveyOf, type Survey } from './survey.ts'
 import { removalItem, reprievedItems, sparedItem, waitingItem, watchedItem, withForecast } from './views.ts'
 import type { PruneItemView, PruneSweepView } from './view-types.ts'
@@ -158,11 +159,11 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
     why: survey.read ? [gateText(gate, planned.plan !== null), ...survey.value.unlisted].join('; ') : survey.why,
     heldBy: gate.kind === 'held' ? gate.by : [],
     plan: planned.plan,
-    items: [
+    items: await withForeignVolumes(sweep, [
       ...open.filter((one) => one.endedAt === null).map((one) => removalItem(one, at)),
       ...planned.items,
       ...reprievedItems(sweep, recent, at),
-    ],
+    ]),
     ...emptied(seen, open, recent),
   }
   return { view, basis: sweep.basis, again: open.some((one) => one.endedAt !== null) }

@@ -2,10 +2,12 @@
 import { inner, textIn } from '../../engine/receipt/record-fields.ts'
 import type { RemovalId } from '../../model/ids.ts'
 import { labelOf, type LiveObject } from '../../model/prune/diff/observed.ts'
+import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { dataOf, retentionText, volumeGraceOf } from '../../model/prune/sweep/retention.ts'
 import { volumeNodesOf } from '../../model/prune/sweep/volume-nodes.ts'
 import { referencesTo } from '../../model/prune/sweep/wanted.ts'
 import { auditOfRemoval, bodyOf } from '../../store/audit.ts'
+import { deleteLastRuns } from '../../store/prune/last-runs.ts'
 import { retainingPruneRemovals } from '../../store/prune/removals.ts'
 import { placesOn } from '../../store/prune/volumes.ts'
 import { jobLabel } from '../volumes/job-spec.ts'
@@ -24,11 +26,11 @@ import { leaveVolumes, takeoversOf } from './volumes-left.ts'
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
  * @throws if the tasks could not be listed
  */
-export const noteVolumeNodes = async ({ sweep, context, removal, records }: Work, { tasks }: Users): Promise<void> => {
+export const noteVolumeNodes = async ({ sweep, context, removal, records }: Work, { services, tasks }: Users): Promise<void> => {
   const { release, body } = removal
   const { store } = sweep.loop
   if (!tasks.ok) throw new Error(`the tasks could not be listed: ${tasks.why}`)
-  await recordPlaces(store, context, tasks.list)
+  await recordPlaces(store, context, { services, tasks })
   if (body.volumeNodes !== undefined) return
   const isSingleNode = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.nodes === 1
   const places = isSingleNode ? [] : await store.read((session) => placesOn(session, sweep.clusterId, [body.uid]))
@@ -66,6 +68,7 @@ const journalOf = (work: Work): VolumeJournal => {
       fenced(sweep, async (tx) => {
         await audit(tx, removal, 'outcome', { ...outcome }, intentId)
         if (outcome.kind !== 'accepted' && outcome.kind !== 'gone') return
+        for (const volume of removal.body.volumeNames) if (mayExpandTo(volume, name)) await deleteLastRuns(tx, sweep.clusterId, { volume })
         await audit(tx, removal, 'proof', {
           absent: identityOf(removal, volumeOn(nodeId, name)),
           proof: `the node ${nodeId} lists no volume of this name`,

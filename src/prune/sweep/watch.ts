@@ -150,19 +150,26 @@ const endOfBlock = (unit: Unit, obstacles: Obstacles, rows: readonly HoldRow[]):
   return Number.isFinite(end) && !blocks({ ...obstacles, holds: [] }) ? end : null
 }
 
+/** Earlier versions made a disposable release wait until its siblings were steady. A date that they printed still applies. */
+const withAnnouncedWait = (unit: Unit, before: FindingRow | undefined, now: number): Unit => {
+  const settling = unit.isDisposable && before !== undefined ? unitIn(before).settling : null
+  return settling && now < settling.until ? { ...unit, settling } : unit
+}
+
 export interface Watch extends Admitted {
   watched: Watched[]
 }
 
 /**
- * @param units the survey's units that have no removal yet
+ * @param found the survey's units that have no removal yet
  * @param at when the Swarm was listed, in ms
  */
-export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonly Unit[], at: number): Promise<Watch> => {
+export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, found: readonly Unit[], at: number): Promise<Watch> => {
   // Dropping a plan takes the same lock.
   await lockScope(tx, swarmScope(sweep.clusterId))
   const complete = survey.unlisted.length === 0
   const before = await openFindings(tx, sweep)
+  const units = found.map((unit) => withAnnouncedWait(unit, before.get(unitTarget(unit)), at))
   for (const unit of units) await recordSighting(tx, sweep, unit, before.get(unitTarget(unit)), at)
   const seen = new Set(units.map(unitTarget))
   if (complete)

@@ -1,15 +1,17 @@
 /** Lists a Swarm's nodes in the form that the model uses. */
-import { known, type Read, type SwarmNode, unread } from '../../model/prune/sweep/facts.ts'
+import type { PlacementNode } from '../../model/prune/swarm/constraints.ts'
+import { known, type Read, unread } from '../../model/prune/sweep/facts.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 
 /** An unrecognized state or availability counts as one in which no task runs. */
-export const nodesOn = async ({ swarm, signal }: { swarm: Swarm; signal: AbortSignal }): Promise<Read<SwarmNode[]>> => {
+export const nodesOn = async ({ swarm, signal }: { swarm: Swarm; signal: AbortSignal }): Promise<Read<PlacementNode[]>> => {
   const listed = await swarm.nodes({ signal })
   if (listed.kind !== 'complete') return unread(listed.why)
   return known(
-    listed.objects.map(({ id, hostname, state, spec }) => ({
+    listed.objects.map(({ id, hostname, state, spec, attributes }) => ({
       id,
       hostname,
+      attributes,
       state: (['ready', 'down', 'disconnected'] as const).find((one) => one === state) ?? 'unknown',
       availability: (['active', 'drain'] as const).find((one) => one === spec.Availability) ?? 'pause',
     })),

@@ -1,18 +1,28 @@
 /** Records which nodes have a release's data, whether or not volumes are pruned, because a Swarm forgets a node once it is removed. */
+import { lastRunChanges } from '../../model/prune/swarm/last-runs.ts'
+import { writableMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
 import { placesIn, type VolumePlace } from '../../model/prune/sweep/node-volumes.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
+import { deleteLastRuns, lastRunsOn, saveLastRun } from '../../store/prune/last-runs.ts'
 import { addPlaces, placesOn } from '../../store/prune/volumes.ts'
+import type { Users } from '../sweep/object-facts.ts'
 import { nodesOn } from './nodes.ts'
+
+interface SwarmAccess {
+  swarm: Swarm
+  clusterId: string
+  signal: AbortSignal
+}
 
 const keyOf = ({ uid, nodeId, volume }: VolumePlace): string => `${uid} ${nodeId} ${volume}`
 
 /**
  * Writes, and asks the Swarm for hostnames, only if a location is new. Any process may do this, since a location only widens the search.
  */
-export const recordPlaces = async (
+const recordNewPlaces = async (
   store: Store,
-  { swarm, clusterId, signal }: { swarm: Swarm; clusterId: string; signal: AbortSignal },
+  { swarm, clusterId, signal }: SwarmAccess,
   tasks: Parameters<typeof placesIn>[0],
 ): Promise<void> => {
   const fresh = new Map(placesIn(tasks).map((one) => [keyOf(one), one]))
@@ -25,4 +35,23 @@ export const recordPlaces = async (
   // Sorted, so that two writers cannot deadlock.
   const places = [...fresh].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, one]) => ({ ...one, hostname: names.get(one.nodeId) ?? null }))
   await store.write((tx) => addPlaces(tx, clusterId, places))
+}
+
+/** Records every node that has a volume, and where each of its writers runs now. Writes only what has changed. */
+export const recordPlaces = async (store: Store, access: SwarmAccess, { services, tasks }: Users): Promise<void> => {
+  if (!tasks.ok) return
+  await recordNewPlaces(store, access, tasks.list)
+  if (!services.ok) return
+  const { clusterId } = access
+  const volumes = services.list.flatMap(({ Spec }) => writableMountsOf(Spec)).map(({ name }) => name)
+  if (volumes.length === 0) return
+  const recorded = await store.read((session) => lastRunsOn(session, clusterId, volumes))
+  const { changed, superseded } = lastRunChanges(recorded, { services: services.list, tasks: tasks.list })
+  if (changed.length === 0) return
+  // Sorted, so that two writers cannot deadlock.
+  const runs = changed.toSorted((a, b) => a.service.localeCompare(b.service))
+  await store.write(async (tx) => {
+    for (const run of runs) await saveLastRun(tx, clusterId, { since: tx.now, ...run })
+    for (const run of superseded) await deleteLastRuns(tx, clusterId, run)
+  })
 }

@@ -3,15 +3,12 @@ import type { Note } from '../../model/prune/application.ts'
 import type { PlanEntry } from '../../model/prune/diff/plan.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import { volumeMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
-import { strayTaskTexts, volumeNodeTexts } from '../../model/prune/sweep/volume-nodes.ts'
+import { strayTaskReportMs, strayTaskTexts, volumeNodeTexts } from '../../model/prune/sweep/volume-nodes.ts'
 import { recentPruneRemovals, retainingPruneRemovals } from '../../store/prune/removals.ts'
 import type { LoopContext } from '../loop/context.ts'
 import { deployedVolumes } from '../loop/deployed.ts'
 import type { PlannedApplication } from '../loop/plan.ts'
 import type { Snapshot } from '../loop/snapshots.ts'
-
-/** How long after a release's return a task on another node is reported. */
-const reportedForMs = 30 * 86_400_000
 
 const withOwnVolumes = async (
   { store, controllerId }: LoopContext,
@@ -22,7 +19,7 @@ const withOwnVolumes = async (
   const releases = planned.parts.flatMap(({ objects }) => (objects.volumes.length > 0 ? [objects.release] : []))
   if (releases.length === 0 || records.kind !== 'read') return planned
   const place = { controllerId, clusterId: planned.clusterId }
-  const removals = await store.read((session) => retainingPruneRemovals(session, place, releases, now - reportedForMs))
+  const removals = await store.read((session) => retainingPruneRemovals(session, place, releases, now - strayTaskReportMs))
   const parts = planned.parts.map((part) => {
     const body = removals.find((one) => one.body.uid === part.planned.uid)?.body
     if (body === undefined) return part
@@ -33,7 +30,7 @@ const withOwnVolumes = async (
     const isBack = records.records.releases.some(({ uid, head }) => uid === body.uid && head?.state.state === 'active')
     const reused = names.map((name) => `volume ${name} is reused with its data from before the prune, unless it has been deleted since`)
     const texts = isBack ? strayTaskTexts(nodes, tasks.ok ? tasks.list : []) : [...reused, ...volumeNodeTexts(nodes)]
-    return { ...part, notes: [...texts.map((text): Note => ({ code: 'warning', text })), ...part.notes] }
+    return { ...part, notes: [...texts.map((text): Note => ({ code: 'warning', topic: 'volume', text })), ...part.notes] }
   })
   return { ...planned, parts }
 }
@@ -62,7 +59,7 @@ const withOthersVolumes = async (
       texts.push(`volume ${name} is reused with the data of release ${from}, unless it has been deleted since`, ...volumeNodeTexts(nodes))
       return { ...entry, action: 'unchanged', why: null }
     })
-    const notes = [...texts.map((text): Note => ({ code: 'warning', text })), ...part.notes]
+    const notes = [...texts.map((text): Note => ({ code: 'warning', topic: 'volume', text })), ...part.notes]
     return { ...part, planned: { ...part.planned, plan: { ...plan, entries } }, notes }
   })
   return { ...planned, parts }

@@ -45,6 +45,7 @@ import { approvalWaits } from './0040-approval-waits.ts'
 import { madeFrom } from './0041-made-from.ts'
 import { services } from './0042-services.ts'
 import { fleetUpkeep } from './0043-fleet-upkeep.ts'
+import { volumeWriters } from './0044-volume-writers.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -91,4 +92,5 @@ export const migrations: readonly Migration[] = [
   madeFrom,
   services,
   fleetUpkeep,
+  volumeWriters,
 ]

@@ -1,7 +1,7 @@
 /** The tables of the Swarm controller; see `index.ts`. The deployed state is stored on the Swarm, not here. */
 import type { Generated } from 'kysely'
 import type { Drift, Health, Sync } from '../../model/prune/application.ts'
-import type { VolumeCoverageTable, VolumePlacesTable } from './volumes.ts'
+import type { VolumeCoverageTable, VolumePlacesTable, VolumeWritersTable } from './volumes.ts'
 import type { PruneState } from '../../model/prune/sweep/unit.ts'
 
 export interface ControllerKeysTable {
@@ -118,6 +118,7 @@ export interface PruneTables {
   controller_keys: ControllerKeysTable
   controller_leases: ControllerLeasesTable
   volume_places: VolumePlacesTable
+  volume_writers: VolumeWritersTable
   volume_coverage: VolumeCoverageTable
   app_sets: AppSetsTable
   applications: ApplicationsTable

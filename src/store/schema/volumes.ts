@@ -12,6 +12,14 @@ export interface VolumePlacesTable {
   seen_at: number
 }
 
+export interface VolumeWritersTable {
+  cluster_id: string
+  volume: string
+  service: string
+  /** JSON of a `LastRun`. */
+  body: string
+}
+
 export interface VolumeCoverageTable {
   removal_id: string
   /** JSON of a `VolumeCoverage`. */

@@ -15,7 +15,7 @@ const stack = (services, more = {}) =>
     services: Object.fromEntries(Object.entries(services).map(([name, one]) => [name, { image: 'app:1', ...one }])),
     ...more,
   })
-const shared = (services) => stack(services, { networks: { link: { external: true } } })
+const shared = (services) => stack(services, { networks: { link: { external: true } }, volumes: { data: {} } })
 const linked = { networks: ['link'] }
 const policy = { prune: true, pruneResources: true }
 
@@ -50,6 +50,25 @@ const deployed = async (api = { app: {} }, db = {}) => {
 }
 
 describe('a stopped database', { timeout: 120_000 }, () => {
+  it.each([
+    ['its volume', { volumes: ['data:/data'] }, [undefined, 1]],
+    ['its port', { ports: ['5432:5432'] }, [undefined, 1]],
+    ['nothing', {}, [1, undefined]],
+  ])('is replaced under pruneFirst despite a failing client only if the successor takes something: %s', async (_, db, replicas) => {
+    const w = await deployed({ app: {} }, db)
+    w.declare(
+      ...['shop', 'other'].map((name) => ({ name, policy: { ...policy, pruneFirst: true }, more: { allow: { networks: ['link'] } } })),
+    )
+    await w.pass()
+    w.repo.commit({ 'db.yml': shared({ main: { ...linked, ...db } }) })
+    await w.pass(2)
+    expect(w.replicas('db_app')).toBe(0)
+    w.fake.tasks.set('other_near', [ended()])
+    await w.restart()
+    await w.pass(3)
+    expect([w.replicas('db_app'), w.replicas('db_main')]).toEqual(replicas)
+  })
+
   it('is restored for another application on its network, and is not stopped again by an unrelated commit', async () => {
     const w = await deployed()
     await w.drop()

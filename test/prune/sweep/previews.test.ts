@@ -39,6 +39,7 @@ const world = async (apps, disposable: boolean, limits = defaultLimits) => {
   return {
     ...w,
     push,
+    node,
     volumes: () => node.names().toSorted(),
     open: async () => (await w.stages()).filter((stage) => !stage.endsWith('spared')).toSorted(),
     setDisposable: (value: boolean) => {
@@ -155,6 +156,32 @@ describe('disposable', { timeout: 120_000 }, () => {
     w.setDisposable(true)
     await w.push()
     expect(await w.open()).toEqual(['pr1 waiting'])
+  })
+
+  it.each([
+    [true, ['pr2_data']],
+    [false, ['pr1_data', 'pr2_data']],
+  ])('is %s, and a preview closes while another crashes', async (disposable, volumes) => {
+    const apps = { previews: previews() }
+    const w = await world(apps, disposable)
+    w.fake.tasks.set('pr2_db', [{ state: 'failed', desiredState: 'shutdown' }])
+    delete apps.previews.pr1
+    await w.push()
+    const [{ why }] = await w.prune().service.explain('pr1')
+    expect([w.volumes(), /hold add swarm\/\w+\/pr1 .*disposable does not keep/.test(why)]).toEqual([['pr1_data', 'pr2_data'], disposable])
+    await w.pass(2, 84 * hour)
+    expect(w.volumes()).toEqual(volumes)
+  })
+
+  it('lists no volume for deletion that was created outside its stack', async () => {
+    const w = await world({ previews: previews() }, true)
+    w.node.volumes.find(({ Name }) => Name === 'pr1_data').Labels = { 'com.docker.compose.project': 'pr1' }
+    w.repo.commit({ 'previews.releases.yaml': releaseFile({}) })
+    await w.pass()
+    expect((await w.sweep()).items.toSorted((a, b) => a.release.localeCompare(b.release))).toMatchObject([
+      { stage: 'quarantine', volumes: [], notes: [mentions('pr1_data is kept')] },
+      { stage: 'quarantine', volumes: ['pr2_data'], notes: [] },
+    ])
   })
 
   it('neither waits with releases that exceed the share, nor frees them', async () => {

@@ -139,7 +139,7 @@ serviceOr(
     }
     expect(asked).toEqual([
       [7, mentions('needs approval')],
-      [11, mentions('pruneFirst')],
+      [11, mentions('docker service rm month-edge_proxy')],
     ])
     expect(await volumesOn(1, 'month')).toEqual(['month-blog_data'])
     await w.pass(1, 7 * day)
@@ -228,8 +228,7 @@ serviceOr(
 
     w.write({ shop: { pg: stack('postgres') } })
     await w.pass(3, graceMs)
-    const [constraint] = on(2).placement.constraints
-    expect((await shown()).error).toEqual(mentions('syncPolicy.pruneFirst', 'docker service rm mv-pg_db', constraint))
+    expect((await shown()).error).toEqual(mentions('syncPolicy.pruneFirst', 'docker service rm mv-pg_db'))
     expect(await namesOn(swarm, 'mv-pg_')).toEqual(['mv-pg_db', 'mv-pg_default'])
 
     spec.policy = { ...policy, pruneFirst: true }

@@ -295,7 +295,7 @@ describe('a volume that a declared release takes over', { timeout: 120_000 }, ()
     takeOver(w, { pruneFirst: true })
     await w.pass()
     const { text } = (await w.prune().service.plan('db'))[0].plan
-    expect(text).toEqual(mentions('db_data is reused with the data of release db', 'node.hostname == host-node1'))
+    expect(text).toContain('db_data is reused with the data of release db')
     expect(text).not.toMatch(/create +volume/)
     expect((await w.sweep()).items).toMatchObject([{ stage: 'quarantine', volumes: [], notes: [mentions('took it over')] }])
     await w.pass(3)

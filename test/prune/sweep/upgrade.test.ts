@@ -48,6 +48,40 @@ serviceOr(
     expect([w.a.names(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([[], []])
   })
 
+  it('from 0.6 restarts no service, refuses no unchanged release, and moves no date earlier', { timeout: 120_000 }, async () => {
+    const old = unpackBefore({ kind: 'found', commit: 'cb3bbfe0', what: 'release 0.6' })
+    onTestFinished(() => old.remove())
+    const { createPrune: create } = await import(join(old.program, '../../src/prune/loop/index.ts'))
+    const w = await volumeWorld({ controller: { create }, pruning: { graceMs } })
+    const deploy = { labels: { 'leasehold-shared-volumes': 'true' } }
+    const api = (key) => JSON.stringify({ services: { [key]: { image: 'api:1', volumes: ['data:/data'], deploy } }, volumes: { data: {} } })
+    const preview = JSON.stringify({ services: { app: { image: 'app:1' } } })
+    w.declare({ name: 'db', policy: { prune: true, pruneVolumes: true, disposable: true } })
+    w.repo.commit({ 'db.releases.yaml': releaseFile({ db: {}, api: {}, pr1: {} }), 'api.yml': api('old'), 'pr1.yml': preview })
+    await w.pass(2, graceMs)
+    w.repo.commit({ 'db.releases.yaml': releaseFile({ api: {}, pr1: {} }), 'api.yml': api('new') })
+    await w.pass(4, graceMs)
+    w.repo.commit({ 'db.releases.yaml': releaseFile({ api: {} }) })
+    await w.pass()
+    w.repo.commit({ 'db.releases.yaml': releaseFile({ api: {}, pr2: {} }), 'pr2.yml': preview })
+    await w.pass()
+    const dates = async () => (await w.sweep()).items.flatMap(({ release, stage, nextAt }) => (nextAt ? [{ release, stage, nextAt }] : []))
+    const printed = await dates()
+    expect(printed).toMatchObject([{ stage: 'retaining' }, { stage: 'quarantine', nextAt: (await w.store.now()) + graceMs }])
+
+    const from = w.fake.calls.length
+    await w.restart({}, { create: createPrune })
+    await w.pass(4)
+    expect([await dates(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([printed, []])
+    expect(await w.prune().service.application('db')).toMatchObject({
+      sync: 'synced',
+      error: null,
+      releases: [{ notes: [{ code: 'warning', text: mentions('api_old', '"true" allows this') }] }, { notes: [] }],
+    })
+    await w.pass()
+    expect(w.replicas('pr1_app')).toBe(0)
+  })
+
   it.each([
     ['scaled', 'any', 2, {}],
     ['residual', 'on-failure', 4, {}],

@@ -3,12 +3,14 @@ import { describe, expect, it } from 'vitest'
 import { addHold } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
-import { pruneWorld } from '../../support/prune-sweeps.ts'
-import { playedNode } from '../../support/prune-volumes.ts'
+import { downNode, pruneWorld } from '../../support/prune-sweeps.ts'
 import { releaseFile, writesOn } from '../../support/prune-world.ts'
 
 const db = { image: 'postgres:17', volumes: ['data:/data'] }
-const shares = { ...db, deploy: { labels: { 'leasehold-shared-volumes': 'true' } } }
+const sharing = (value) => ({ ...db, deploy: { labels: { 'leasehold-shared-volumes': value } } })
+const shares = sharing('true')
+const backup = { ...db, image: 'backup:1' }
+const failed = { state: 'failed', desiredState: 'shutdown' }
 const stack = (services, data = {}) => JSON.stringify({ services, volumes: { data: { name: 'pg_data', ...data } } })
 const byHand = { ContainerSpec: { Image: 'postgres:16', Mounts: [{ Type: 'volume', Source: 'pg_data', Target: '/data' }] } }
 const more = { allow: { volumes: ['pg_data'] } }
@@ -36,7 +38,7 @@ const deployed = async (policy = {}, services = { db }, data = {}) => {
 
 describe('a new writer', { timeout: 120_000 }, () => {
   it.each([
-    [{}, 'set syncPolicy.pruneResources and syncPolicy.pruneFirst'],
+    [{}, 'its data: run'],
     [pruning, 'set syncPolicy.pruneFirst'],
   ])('is refused beside a dropped service before any change, with the policy %j', async (policy, remedy) => {
     const w = await deployed(policy)
@@ -72,19 +74,61 @@ describe('a new writer', { timeout: 120_000 }, () => {
     expect([overlaps, w.replicas('pg_db'), w.replicas(name), await w.error()]).toEqual([[], undefined, 1, null])
   })
 
-  it.each([
-    [{}, true],
-    [{ driver_opts: { type: 'nfs', o: 'addr=nas', device: ':/pg' } }, false],
-  ])('is told its node on a larger Swarm, for the volume %j: %s', async (data, isTold) => {
-    const w = await deployed({}, { db }, data)
-    w.wire.nodes = ['node1', 'node2'].map((id) => playedNode(id).listed)
+  it('is told every service that pruneFirst would delete', async () => {
+    const w = await deployed(pruning, { db, admin: { image: 'admin:1' } })
     await w.push({ postgres: db })
-    const [{ plan }] = await w.prune().service.plan('shop')
-    expect([await w.error(), ...plan.refused].map((text) => text.includes('"node.hostname == host-node1"'))).toEqual([isTold, isTold])
+    expect(await w.error()).toMatch(
+      /pruneFirst to delete pg_admin, pg_db before.*never a database, set \S+ "pg_db" in the deploy.labels of pg_postgres$/,
+    )
   })
 
   it.each([
-    ['has the label', { db }, { postgres: shares }],
+    ['other', undefined, mentions('"other,pg_db"'), [mentions('would write')]],
+    ['yes', undefined, mentions('1 error'), []],
+    ['true', 1, null, [mentions('dropped service pg_db', '"true" allows this')]],
+  ])('is refused or reported with the label %s', async (value, ...expected) => {
+    const w = await deployed()
+    await w.push({ postgres: sharing(value) })
+    expect([w.replicas('pg_postgres'), await w.error(), await w.notes()]).toEqual(expected)
+  })
+
+  it.each([
+    ['nothing else', {}, [], [undefined, 1]],
+    ['a port that is taken', { a: { image: 'a:1', ports: ['80:80'] }, b: { image: 'a:1', ports: ['80:80'] } }, [], [0, undefined]],
+    ['an outage', {}, [failed], [1, undefined]],
+  ])('and the removal of a sidecar at zero meet %s', async (_, others, tasks, replicas) => {
+    const w = await deployed(pruning, { db, backup })
+    await w.pass()
+    await w.push({ db })
+    await w.pass()
+    expect(w.replicas('pg_backup')).toBe(0)
+    if (tasks.length > 0) w.fake.tasks.set('pg_db', tasks)
+    await w.push({ db, dump: backup, ...others })
+    await w.pass(3)
+    expect([w.replicas('pg_backup'), w.replicas('pg_dump')]).toEqual(replicas)
+  })
+
+  it.each([
+    ['a prune', db, { web: { image: 'web:1' } }, 0],
+    ['a commit', db, { db: { ...db, deploy: { replicas: 0 } } }, 0],
+    ['a prune, unless it shares the volume', shares, { web: { image: 'web:1' } }, 1],
+  ])('waits for its own task that is stopping after %s', async (_, service, stopped, replicas) => {
+    const w = await deployed(pruning, { db: service })
+    await w.push(stopped)
+    await w.pass()
+    w.linger('pg_db', { Spec: w.service('pg_db').spec.TaskTemplate })
+    w.wire.nodes = [downNode]
+    await w.push({ db: service })
+    await w.pass()
+    expect([w.replicas('pg_db'), await w.error()]).toEqual([replicas, replicas ? null : mentions('far-away', '"docker node rm far"')])
+    w.wire.tasks.length = 0
+    await w.pass()
+    expect(w.replicas('pg_db')).toBe(1)
+  })
+
+  it.each([
+    ['names its partner', { db }, { postgres: sharing('other, db') }],
+    ['has the label and another image', { db: backup }, { postgres: shares }],
     ['only reads', { db }, { postgres: { ...db, volumes: ['data:/data:ro'] } }],
     ['follows a reader', { db: { ...db, volumes: ['data:/data:ro'] } }, { postgres: db }],
     ['is declared with the other', { db }, { db, postgres: db }],
@@ -95,13 +139,27 @@ describe('a new writer', { timeout: 120_000 }, () => {
   })
 
   it.each([
-    ['complete', 1],
-    ['running', undefined],
-  ])('follows a job only once that has completed: %s', async (state, replicas) => {
-    const w = await deployed({}, { db: { ...db, deploy: { mode: 'replicated-job' } } })
-    w.fake.tasks.set('pg_db', [{ state }])
+    [[{ state: 'complete' }], {}, 1],
+    [[failed], {}, 1],
+    [[{ state: 'running' }], {}, undefined],
+    [[{ state: 'failed', desiredState: 'complete' }], {}, undefined],
+    [[failed, { state: 'ready', desiredState: 'ready' }], {}, undefined],
+    [[failed], { 'swarm.cronjob.enable': 'true' }, undefined],
+  ])('follows a job only once that will not run again: %j %j', async (tasks, labels, replicas) => {
+    const w = await deployed({}, { db: { ...db, deploy: { mode: 'replicated-job', labels } } })
+    w.fake.tasks.set('pg_db', tasks)
     await w.push({ postgres: db })
     expect(w.replicas('pg_postgres')).toBe(replicas)
+  })
+
+  it('is refused in the commit that scales the other writer down, and applied in the next', async () => {
+    const w = await deployed()
+    const parked = { ...db, deploy: { replicas: 0 } }
+    await w.push({ db: parked, postgres: db })
+    expect([w.replicas('pg_db'), await w.error()]).toEqual([1, mentions('scale pg_db to zero in an earlier commit')])
+    await w.push({ db: parked })
+    await w.push({ db: parked, postgres: db })
+    expect(w.replicas('pg_postgres')).toBe(1)
   })
 
   it('is refused when a commit scales it up from zero', async () => {
@@ -157,6 +215,14 @@ describe('a new writer', { timeout: 120_000 }, () => {
 })
 
 describe('a writer that already runs', { timeout: 120_000 }, () => {
+  it('gets no warning for a dropped sidecar, but one for start-first on a single replica', async () => {
+    const w = await deployed({}, { db, backup })
+    await w.push({ db: { ...db, deploy: { replicas: 2, update_config: { order: 'start-first' } } } })
+    expect(await w.notes()).toEqual([])
+    await w.push({ db: { ...db, deploy: { update_config: { order: 'start-first' } } } })
+    expect(await w.notes()).toEqual([mentions('pg_data', 'deploy.update_config.order to stop-first')])
+  })
+
   it('moves to another application under its own name', async () => {
     const w = await deployed(pruning)
     w.repo.commit({ 'shop.releases.yaml': releaseFile({}), 'other.releases.yaml': releaseFile({ pg: {} }) })

@@ -20,7 +20,7 @@ import {
   type VolumeUse,
 } from './types.ts'
 import { roleLabel } from '../role.ts'
-import { sharingLabel } from './writers.ts'
+import { isSharingValue, sharingLabel } from './sharing.ts'
 
 export interface ConvertInput {
   release: string
@@ -169,8 +169,12 @@ const checkLabels = (compose: Compose, blame: Blame): void => {
     if (role !== undefined && role !== 'server' && role !== 'task')
       blame([...path, roleLabel], `the label ${roleLabel} has the unknown value "${role}"`, 'Use server or task')
     const sharing = labels?.[sharingLabel]
-    if (sharing !== undefined && sharing !== 'true' && sharing !== 'false')
-      blame([...path, sharingLabel], `the label ${sharingLabel} has the unknown value "${sharing}"`, 'Use "true" or "false"')
+    if (sharing !== undefined && !isSharingValue(sharing))
+      blame(
+        [...path, sharingLabel],
+        `the label ${sharingLabel} has the unknown value "${sharing}"`,
+        'Name the services that may write beside this one, separated by commas',
+      )
   }
   for (const [name, service] of Object.entries(compose.services)) {
     checkReserved(service.labels, ['services', name, 'labels'])

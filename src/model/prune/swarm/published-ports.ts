@@ -2,6 +2,7 @@
 import { nameIn, type LiveObject, type Observed } from '../diff/observed.ts'
 import { isWriting, type ReleasePlan } from '../diff/plan.ts'
 import { valueAt } from '../document.ts'
+import { removalAdvice, type DroppedServices, type Refusal } from './dropped.ts'
 import type { PortConfig, ReleaseObjects, ServiceSpec } from './types.ts'
 
 type Port = Partial<PortConfig>
@@ -16,6 +17,10 @@ const specPorts = ({ Spec }: LiveObject): Port[] => (valueAt(Spec, ['EndpointSpe
 /** Whether both publish one port in host mode. Swarm accepts that, but never runs them on the same node. */
 export const sharesHostPort = (live: LiveObject, { EndpointSpec: { Ports: ports = [] } }: ServiceSpec): boolean =>
   specPorts(live).some((port) => Boolean(port.PublishedPort) && !isIngress(port) && ports.some((one) => portText(one) === portText(port)))
+
+/** Whether both publish one port, in any mode. */
+export const sharesPort = (live: LiveObject, { EndpointSpec: { Ports: ports = [] } }: ServiceSpec): boolean =>
+  specPorts(live).some((port) => Boolean(port.PublishedPort) && ports.some((one) => portText(one) === portText(port)))
 
 /** Whether the service still has a port that only its earlier spec published. */
 export const hasStalePorts = (before: LiveObject, now: LiveObject): boolean => {
@@ -77,28 +82,29 @@ export interface PortQuestion {
   writes: readonly (readonly ServiceSpec[])[]
   /** All objects of the Swarm. */
   swarm: Observed
-  /** The live services that the application no longer declares, and the policy keys that are missing to delete each before the apply. */
-  dropped: ReadonlyMap<string, readonly string[]>
+  dropped: DroppedServices
 }
 
 /** For each release, one sentence for each port that Swarm would reject, with the remedy. */
-export const portRefusals = ({ writes, swarm: { services, networks }, dropped }: PortQuestion): string[][] => {
+export const portRefusals = ({ writes, swarm: { services, networks }, dropped }: PortQuestion): Refusal[][] => {
   if (!services.ok || !writes.flat().some((one) => one.EndpointSpec.Ports?.length)) return writes.map(() => [])
-  const holders = portHolders(services.list.filter(({ Spec }) => dropped.get(nameIn(Spec))?.length !== 0))
+  const holders = portHolders(services.list.filter(({ Spec }) => dropped.get(nameIn(Spec))?.pruned !== 'before-apply'))
   const lacksIngress = networks.ok && !networks.list.some((one) => one['Ingress'] === true)
   const remedy = ({ holder, port }: PortClash): string => {
-    const keys = dropped.get(holder)?.map((key) => `syncPolicy.${key}`)
-    if (keys !== undefined) return `set ${keys.join(' and ')} to delete ${holder} before the apply, or use another port`
+    if (dropped.has(holder)) return `${removalAdvice(holder, dropped)}, or use another port`
     const written = writes.flat().find((one) => one.Name === holder)
     const isReleased = written !== undefined && !written.EndpointSpec.Ports?.some((one) => portText(one) === port)
     return isReleased ? `remove the port from ${holder} in an earlier commit` : `use another port, or remove it from ${holder}`
   }
   return writes.map((release) => [
-    ...orderByPorts(release, holders).clashes.map(
-      (one) => `service ${one.service}: port ${one.port} is already published by service ${one.holder}: ${remedy(one)}`,
-    ),
+    ...orderByPorts(release, holders).clashes.map((one) => ({
+      text: `service ${one.service}: port ${one.port} is already published by service ${one.holder}: ${remedy(one)}`,
+      causedBy: one.holder,
+    })),
     ...release
       .filter((one) => lacksIngress && one.EndpointSpec.Ports?.some(isIngress))
-      .map(({ Name }) => `service ${Name}: the Swarm has no ingress network for its ports: create one, or publish them with "mode: host"`),
+      .map(({ Name }) => ({
+        text: `service ${Name}: the Swarm has no ingress network for its ports: create one, or publish them with "mode: host"`,
+      })),
   ])
 }

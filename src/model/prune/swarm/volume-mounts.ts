@@ -1,6 +1,7 @@
 /** The named volumes that a service or a task mounts. */
 import { nameIn } from '../diff/observed.ts'
 import { isMap, valueAt, type JsonMap } from '../document.ts'
+import { namespaceLabel } from './stamp.ts'
 import { mayExpandTo } from './templates.ts'
 
 export interface VolumeMount {
@@ -9,6 +10,8 @@ export interface VolumeMount {
   isWritable: boolean
   /** Its data is not on the node, so every node sees the same. The driver of an external volume is unknown, and counts as local. */
   isRemote: boolean
+  /** The stack does not define the volume, so the mount has no labels for it. */
+  isExternal: boolean
 }
 
 export const networkFileSystems: ReadonlySet<unknown> = new Set(['nfs', 'nfs4', 'cifs', 'smb3', 'ceph'])
@@ -23,14 +26,15 @@ export const volumeMountsOf = (service: JsonMap): VolumeMount[] => {
   return (Array.isArray(mounts) ? mounts : []).filter(isMap).flatMap((mount) => {
     const { Type: type, Source: name, Target: path, ReadOnly: readOnly } = mount
     if (type !== 'volume' || typeof name !== 'string' || name === '') return []
-    return [{ name, path: typeof path === 'string' ? path : '', isWritable: readOnly !== true, isRemote: isRemote(mount) }]
+    const isExternal = valueAt(mount, ['VolumeOptions', 'Labels', namespaceLabel]) === undefined
+    return [{ name, path: typeof path === 'string' ? path : '', isWritable: readOnly !== true, isRemote: isRemote(mount), isExternal }]
   })
 }
 
 /** Template fields that no two services have in common. */
 const uniqueToService = /\{\{-?\s*\.(?:Service\.ID|Task\.ID|Task\.Name)\s*-?\}\}/
 
-const writableMountsOf = (service: JsonMap): VolumeMount[] =>
+export const writableMountsOf = (service: JsonMap): VolumeMount[] =>
   volumeMountsOf(service)
     .filter(({ name, isWritable }) => isWritable && !uniqueToService.test(name))
     .map((mount) => ({ ...mount, name: mount.name.replace(/\{\{\s*\.Service\.Name\s*\}\}/g, nameIn(service)) }))

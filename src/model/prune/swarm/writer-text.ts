@@ -1,71 +1,83 @@
 /** What a plan says about two writers on one volume. */
 import { nameIn } from '../diff/observed.ts'
-import { valueAt } from '../document.ts'
-import type { RecordedNode } from '../sweep/coverage.ts'
-import { nodeText } from '../sweep/facts.ts'
-import { constraintOf } from '../sweep/volume-nodes.ts'
-import { sharingLabel, type Overlap, type Standing } from './writers.ts'
+import { valueAt, type JsonMap } from '../document.ts'
+import { nodeText, removeNodeAdvice, type Read, type SwarmNode } from '../sweep/facts.ts'
+import { removalAdvice, removeCommand, type DroppedServices, type Refusal } from './dropped.ts'
+import { sharingAdvice, sharingLabel, sharingOf } from './sharing.ts'
+import { writableMountsOf } from './volume-mounts.ts'
+import type { Overlap, StoppingWriter } from './writers.ts'
 
-export interface WriterReport {
-  refusals: string[]
-  /** The apply starts by itself once these have ended. */
-  waits: string[]
-  warnings: string[]
+export interface OverlapFacts {
+  /** Whether the apply creates or updates the service. */
+  isWritten: boolean
+  dropped: DroppedServices
+  /** Whether one revision declared both services. The records do not show that for two releases. */
+  declaredWith: (other: string) => 'together' | 'apart' | 'unknown'
 }
 
-/** The nodes that have the overlap's volume; null on a Swarm of one node. */
-export type NodesOfVolume = (overlap: Overlap) => readonly RecordedNode[] | null
-
-const isPinned = ({ service }: Overlap): boolean => {
-  const constraints = valueAt(service, ['TaskTemplate', 'Placement', 'Constraints'])
-  return Array.isArray(constraints) && constraints.some((one) => typeof one === 'string' && /^node\.(?:hostname|id)\s*==/.test(one))
+const otherText = ({ other, standing }: Overlap): string => {
+  if (standing.kind === 'dropped') return `the dropped service ${other}`
+  if (standing.kind === 'stopping') return `the stopping tasks of ${other}`
+  return standing.application === null ? `the unmanaged service ${other}` : `service ${other} of application ${standing.application}`
 }
 
-const placementTexts = (overlap: Overlap, nodes: ReturnType<NodesOfVolume>): string[] => {
-  if (nodes === null || overlap.volume.isRemote) return []
-  const constraint = nodes.length === 0 ? 'of the node that has the volume' : nodes.map(constraintOf).join(' or ')
-  return [
-    `to find the data in volume ${overlap.volume.name}, service ${nameIn(overlap.service)} needs the placement constraint ${constraint}`,
-  ]
+const remedyText = ({ other, standing }: Overlap, dropped: DroppedServices): string => {
+  if (standing.kind === 'dropped') return removalAdvice(other, dropped)
+  if (standing.kind === 'stopping') return `scale ${other} to zero in an earlier commit`
+  return `if it replaces ${other}, drop that from its application and ${removeCommand(other)}`
 }
 
-const otherText = (name: string, standing: Standing): string => {
-  if (standing.kind !== 'foreign') return `the dropped service ${name}`
-  return standing.application === null ? `the unmanaged service ${name}` : `service ${name} of application ${standing.application}`
+const severityOf = (overlap: Overlap, { isWritten, dropped, declaredWith }: OverlapFacts): 'refusal' | 'warning' | 'none' => {
+  const { other, standing, sharing, isNew, isSameRepository } = overlap
+  if (isNew && (!isWritten || dropped.get(other)?.pruned === 'before-apply')) return 'none'
+  if (sharing === 'with-all')
+    return standing.kind === 'dropped' && isSameRepository && declaredWith(other) !== 'together' ? 'warning' : 'none'
+  if (!isNew && standing.kind === 'stopping') return 'none'
+  if (!isNew) return isSameRepository || declaredWith(other) === 'apart' ? 'warning' : 'none'
+  // Git says nothing about an unmanaged service, so it is no sign of a rename.
+  return standing.kind === 'foreign' && standing.application === null ? 'warning' : 'refusal'
 }
 
-const remedyText = (name: string, standing: Standing): string => {
-  const remove = `run "docker service rm ${name}"`
-  if (standing.kind === 'foreign') return `if it replaces ${name}, drop that from its application and ${remove}`
-  if (standing.kind === 'dropped-elsewhere') return remove
-  return `set ${standing.missing.map((key) => `syncPolicy.${key}`).join(' and ')} to delete ${name} before the apply, or ${remove}`
-}
-
-/** @param isWritten whether the apply creates or updates the service */
-export const writerReport = (overlaps: readonly Overlap[], isWritten: (name: string) => boolean, nodesOf: NodesOfVolume): WriterReport => {
-  const report: WriterReport = { refusals: [], waits: [], warnings: [] }
-  for (const overlap of overlaps) {
-    const { volume, other, isNew } = overlap
-    const service = nameIn(overlap.service)
-    if (isNew && !isWritten(service)) continue
-    const nodes = isNew ? nodesOf(overlap) : null
-    if (other === null) {
-      const where =
-        nodes === null ? '' : ` on node ${nodes.map(nodeText).join(', ')}; if that node is down, restore it or remove it from the Swarm`
-      if (isNew) report.waits.push(`service ${service} needs volume ${volume.name}, which a task of a deleted service still mounts${where}`)
-      continue
-    }
-    const { name, standing } = other
-    const sharing = `if both may write at once, add ${sharingLabel}: "true" to the deploy.labels of ${service}`
-    const beside = `volume ${volume.name} beside ${otherText(name, standing)}, which can corrupt its data`
-    const isPrunedFirst = standing.kind === 'dropped-here' && standing.missing.length === 0
-    const placement = placementTexts(overlap, nodes)
-    // Git says nothing about an unmanaged service, so it is no sign of a rename.
-    const isUnmanaged = standing.kind === 'foreign' && standing.application === null
-    if (!isNew || isUnmanaged) report.warnings.push(`service ${service} writes to ${beside}: stop one of them; ${sharing}`)
-    else if (isPrunedFirst) report.warnings.push(...(isPinned(overlap) ? [] : placement))
-    else
-      report.refusals.push([`service ${service} would write to ${beside}: ${remedyText(name, standing)}`, ...placement, sharing].join('; '))
+export const overlapReport = (
+  service: JsonMap,
+  overlaps: readonly Overlap[],
+  facts: OverlapFacts,
+): { refusals: Refusal[]; warnings: string[] } => {
+  const refused = overlaps.filter((one) => severityOf(one, facts) === 'refusal')
+  const warned = overlaps.filter((one) => severityOf(one, facts) === 'warning')
+  const partners = [...refused, ...warned].map((one) => one.other)
+  const describe = (overlap: Overlap, remedy: string): string => {
+    const writes = `service ${nameIn(service)} ${overlap.isNew ? 'would write' : 'writes'} to volume ${overlap.volume}`
+    return `${writes} beside ${otherText(overlap)}, which can corrupt its data: ${remedy}; ${sharingAdvice(service, partners)}`
   }
-  return { ...report, waits: [...new Set(report.waits)] }
+  return {
+    refusals: refused.map((overlap) => ({ text: describe(overlap, remedyText(overlap, facts.dropped)), causedBy: overlap.other })),
+    warnings: warned.map((overlap) => {
+      const stop = overlap.isNew ? `first ${removeCommand(overlap.other)}` : 'stop one of them'
+      const labelled = `${sharingLabel}: "true" allows this, so for a database ${stop} and remove the label`
+      return describe(overlap, overlap.sharing === 'with-all' ? labelled : 'stop one of them')
+    }),
+  }
+}
+
+/** Why a start waits. Swarm cannot confirm the end of a task on a node that is down. */
+export const stoppingText = ({ volume, service, nodeId }: StoppingWriter, nodes: Read<readonly SwarmNode[]> | undefined): string => {
+  const task = service === null ? 'a task of a deleted service' : `a stopping task of ${service}`
+  const mounts = `${task} still mounts volume ${volume}`
+  const node = nodes?.read ? nodes.value.find(({ id }) => id === nodeId) : undefined
+  if (node === undefined) return mounts
+  return `${mounts} on node ${nodeText(node)}${node.state === 'ready' ? '' : `, which is ${node.state}: ${removeNodeAdvice([node])}`}`
+}
+
+/** With `start-first`, the old and the new task of a single replica run at once. */
+export const startFirstWarnings = (service: JsonMap): string[] => {
+  const sections = Object.entries({ UpdateConfig: 'update_config', RollbackConfig: 'rollback_config' })
+  const keys = sections.flatMap(([field, key]) => (valueAt(service, [field, 'Order']) === 'start-first' ? [`deploy.${key}.order`] : []))
+  const isSingle = (valueAt(service, ['Mode', 'Replicated', 'Replicas']) ?? 1) === 1
+  if (keys.length === 0 || !isSingle || sharingOf(service, service) !== 'none') return []
+  const name = nameIn(service)
+  const remedy = `set ${keys.join(' and ')} to stop-first; ${sharingAdvice(service, [name])}`
+  return writableMountsOf(service)
+    .filter((one) => !one.isRemote)
+    .map((one) => `service ${name} uses start-first, so two of its tasks write to volume ${one.name} during an update: ${remedy}`)
 }

@@ -3,51 +3,58 @@
  * containers, so the old and the new service of a rename would corrupt their data while both look healthy.
  */
 import { labelOf, nameIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
-import { valueAt, type JsonMap } from '../document.ts'
-import { isUp, summarizeTasks } from '../health.ts'
+import type { JsonMap } from '../document.ts'
+import { summarizeTasks } from '../health.ts'
 import { repositoryOf } from '../image.ts'
-import { roleOf } from '../role.ts'
+import { restartOf, roleOf } from '../role.ts'
 import { runsNothing } from '../sweep/scale-first.ts'
 import { scaledService } from '../sweep/specs.ts'
 import { hasEnded } from '../sweep/wanted.ts'
-import { writtenByBoth, type VolumeMount } from './volume-mounts.ts'
+import { sharingOf, type Sharing } from './sharing.ts'
+import { writableMountsOf, writtenByBoth, type VolumeMount } from './volume-mounts.ts'
 
-export const sharingLabel = 'leasehold-shared-volumes'
-
-const permitsSharing = (spec: JsonMap): boolean =>
-  (labelOf(spec, sharingLabel) ?? valueAt(spec, ['TaskTemplate', 'ContainerSpec', 'Labels', sharingLabel])) === 'true'
-
-/** The label on either service permits the overlap, because git can no longer label a dropped one. */
 const contested = (service: JsonMap, other: JsonMap): VolumeMount[] =>
-  permitsSharing(service) || permitsSharing(other) ? [] : writtenByBoth(service, other)
+  sharingOf(service, other) === 'none' ? writtenByBoth(service, other) : []
 
-/** A scheduler starts a service that is at zero. */
-const startsTasks = (spec: JsonMap): boolean => {
+const isScheduled = (spec: JsonMap): boolean => labelOf(spec, 'swarm.cronjob.enable') === 'true'
+
+const isScaledDown = (spec: JsonMap): boolean => {
   const { mode } = scaledService({ ID: '', Spec: spec })
-  return mode.kind === 'job' || !runsNothing(mode) || labelOf(spec, 'swarm.cronjob.enable') === 'true'
+  return mode.kind !== 'job' && runsNothing(mode)
 }
 
+/** A scheduler starts a service that is at zero. */
+export const startsTasks = (spec: JsonMap): boolean => !isScaledDown(spec) || isScheduled(spec)
+
 /** Whether the service starts tasks that can write to the volume. */
-const writesTo = (service: JsonMap | undefined, volume: string): boolean =>
-  service !== undefined && startsTasks(service) && writtenByBoth(service, service).some(({ name }) => name === volume)
+export const writesTo = (service: JsonMap | undefined, volume: string): boolean =>
+  service !== undefined && startsTasks(service) && writableMountsOf(service).some(({ name }) => name === volume)
 
 const deployedSpec = (service: JsonMap, services: readonly LiveObject[]): JsonMap | undefined =>
   services.find(({ Spec }) => nameIn(Spec) === nameIn(service))?.Spec
 
-/** Whether applying the declared service starts a writer on a volume that it does not share by its label. */
-export const startsWriter = (service: JsonMap, services: readonly LiveObject[]): boolean =>
-  startsTasks(service) && contested(service, service).some(({ name }) => !writesTo(deployedSpec(service, services), name))
-
-const hasCompleted = (live: LiveObject, tasks: readonly LiveTask[]): boolean => {
-  const own = tasks.filter((one) => one.serviceId === live.ID)
-  return own.every(hasEnded) && summarizeTasks(live, own, roleOf(live.Spec)).completed
+/** The volumes on which applying the declared service starts a writer. */
+export const newlyWritten = (service: JsonMap, services: readonly LiveObject[]): string[] => {
+  const names = startsTasks(service) ? writableMountsOf(service).map(({ name }) => name) : []
+  return names.filter((name) => !writesTo(deployedSpec(service, services), name))
 }
 
-/** How a live service that the application does not declare relates to it. */
+/** Whether a job has completed or failed, and neither Swarm nor a scheduler will run it again. */
+const hasFinished = (live: LiveObject, tasks: readonly LiveTask[]): boolean => {
+  const own = tasks.filter((one) => one.serviceId === live.ID)
+  if (isScheduled(live.Spec) || !own.every(hasEnded)) return false
+  const role = roleOf(live.Spec)
+  const { completed, failures } = summarizeTasks(live, own, role)
+  const isJob = role !== 'server' && ['job', 'never'].includes(restartOf(live.Spec))
+  // Swarm marks a failed task for shutdown in the same transaction that creates its retry, if there is one.
+  return completed || (isJob && failures.length > 0 && failures.every((one) => one.desiredState === 'shutdown'))
+}
+
+/** How a live service that the application does not keep running relates to it. */
 export type Standing =
-  /** The application dropped it. `missing` are the policy keys that it lacks to delete the service before the apply. */
-  | { kind: 'dropped-here'; missing: readonly string[] }
-  | { kind: 'dropped-elsewhere' }
+  | { kind: 'dropped' }
+  /** The same apply scales it to zero. */
+  | { kind: 'stopping' }
   /** Another application declares it, or it is unmanaged. */
   | { kind: 'foreign'; application: string | null }
 
@@ -57,54 +64,64 @@ export interface SwarmServices {
 }
 
 export interface Overlap {
-  service: JsonMap
-  volume: VolumeMount
-  /** Null for the tasks of a deleted service. */
-  other: { name: string; standing: Standing } | null
-  /** The nodes of the other writer's tasks. */
-  nodeIds: string[]
+  volume: string
+  other: string
+  standing: Standing
+  sharing: Exclude<Sharing, 'by-name'>
+  isSameRepository: boolean
   /** The apply would start this writer. Otherwise it already runs. */
   isNew: boolean
 }
 
-/** The tasks of deleted services that may still run. */
-const stoppingTasks = ({ services, tasks }: SwarmServices): LiveTask[] => {
-  const listed = new Set(services.map(({ ID }) => ID))
-  return tasks.filter((one) => !listed.has(one.serviceId) && !hasEnded(one))
+export interface StoppingWriter {
+  volume: string
+  /** Null if the task's service was deleted. */
+  service: string | null
+  nodeId: string
 }
 
-const nodesOf = (tasks: readonly LiveTask[]): string[] => {
-  const placed = tasks.filter((one) => one.nodeId !== '').toSorted((a, b) => a.createdMs - b.createdMs)
-  return [...new Set((placed.some(isUp) ? placed.filter(isUp) : placed.slice(-1)).map((one) => one.nodeId))]
+/** The tasks of deleted and scaled-down services that may still write to a volume that `service` does not share with them. */
+export const stoppingWriters = (service: JsonMap, { services, tasks }: SwarmServices): StoppingWriter[] => {
+  const specs = new Map(services.map(({ ID, Spec }) => [ID, Spec]))
+  return tasks.flatMap((task) => {
+    const spec = specs.get(task.serviceId)
+    if (hasEnded(task) || task.nodeId === '' || (spec !== undefined && !isScaledDown(spec))) return []
+    const owner = spec === undefined ? null : nameIn(spec)
+    return contested(service, { ...spec, TaskTemplate: task.spec }).map(({ name }) => ({
+      volume: name,
+      service: owner,
+      nodeId: task.nodeId,
+    }))
+  })
 }
 
 /**
- * The other writers on the volumes of a declared service. A dropped service counts at any scale, because a cancelled removal restores it.
- * @param standingOf null for a service that the same application declares
+ * The other services on the volumes of a declared one. A dropped service counts at any scale, because a cancelled removal restores it.
+ * @param standingOf null for a service that the same application keeps running
  */
 export const overlapsOf = (
   service: JsonMap,
   { services, tasks }: SwarmServices,
   standingOf: (live: LiveObject) => Standing | null,
 ): Overlap[] => {
-  if (!startsTasks(service) || contested(service, service).length === 0) return []
-  const deployed = deployedSpec(service, services)
-  const overlaps = (spec: JsonMap, other: Overlap['other'], itsTasks: readonly LiveTask[]): Overlap[] =>
-    contested(service, spec).map((volume) => ({
-      service,
-      volume,
-      other,
-      nodeIds: nodesOf(itsTasks),
-      isNew: !writesTo(deployed, volume.name),
+  if (!startsTasks(service)) return []
+  const fresh = newlyWritten(service, services)
+  return services.flatMap((live) => {
+    const volumes = writtenByBoth(service, live.Spec)
+    const standing = volumes.length === 0 ? null : standingOf(live)
+    if (standing === null || hasFinished(live, tasks)) return []
+    const sharing = sharingOf(service, live.Spec)
+    const isSameRepository = repositoryOf(live.Spec) === repositoryOf(service)
+    if (sharing === 'by-name' || (standing.kind === 'foreign' && !isSameRepository)) return []
+    return volumes.map(({ name }) => ({
+      volume: name,
+      other: nameIn(live.Spec),
+      standing,
+      sharing,
+      isSameRepository,
+      isNew: fresh.includes(name),
     }))
-  const withServices = services.flatMap((live) => {
-    const standing = contested(service, live.Spec).length === 0 || live.Spec === deployed ? null : standingOf(live)
-    if (standing === null || hasCompleted(live, tasks)) return []
-    if (standing.kind === 'foreign' && repositoryOf(live.Spec) !== repositoryOf(service)) return []
-    const itsTasks = tasks.filter((one) => one.serviceId === live.ID)
-    return overlaps(live.Spec, { name: nameIn(live.Spec), standing }, itsTasks)
   })
-  return [...withServices, ...stoppingTasks({ services, tasks }).flatMap((task) => overlaps({ TaskTemplate: task.spec }, null, [task]))]
 }
 
 /** What the records say of another writer at the time when a service was dropped. */
@@ -115,34 +132,20 @@ export interface Origin {
   specAtDrop: JsonMap | undefined
 }
 
-export interface RestoreBlock {
-  /** `wait`: the restore is retried. `skip`: the service stays at zero. */
-  kind: 'wait' | 'skip'
-  why: string
-}
-
 /**
  * Why a stopped service must stay at zero; null if it may be restored. Writers that shared the volume with it before the drop do not count,
  * unless they are outside its application and have the same image repository.
- * @param swarm without the services of the same removal and their tasks
+ * @param swarm without the services of the same removal
  */
-export const whyNotRestored = (stopped: JsonMap, swarm: SwarmServices, originOf: (live: LiveObject) => Origin): RestoreBlock | null => {
+export const whyNotRestored = (stopped: JsonMap, swarm: SwarmServices, originOf: (live: LiveObject) => Origin): string | null => {
   for (const live of swarm.services)
     for (const { name: volume } of contested(live.Spec, stopped)) {
-      if (!startsTasks(live.Spec) || hasCompleted(live, swarm.tasks)) continue
+      if (!startsTasks(live.Spec) || hasFinished(live, swarm.tasks)) continue
       const { owner, specAtDrop } = originOf(live)
       const isSuccessor = owner !== 'unmanaged' && !writesTo(specAtDrop, volume)
       const isTwin = owner !== 'own' && repositoryOf(live.Spec) === repositoryOf(stopped)
       if (isSuccessor || isTwin)
-        return {
-          kind: 'skip',
-          why: `service ${nameIn(stopped)} was not restored, because service ${nameIn(live.Spec)} now writes to its volume ${volume}`,
-        }
+        return `service ${nameIn(stopped)} was not restored, because service ${nameIn(live.Spec)} now writes to its volume ${volume}`
     }
-  const [mounted] = stoppingTasks(swarm).flatMap((task) => contested(stopped, { TaskTemplate: task.spec }))
-  if (mounted === undefined) return null
-  return {
-    kind: 'wait',
-    why: `service ${nameIn(stopped)} will be restored when the task of a deleted service no longer mounts volume ${mounted.name}`,
-  }
+  return null
 }

@@ -37,6 +37,10 @@ export interface SwarmNode {
 export const nodeText = ({ id, hostname }: { id: string; hostname: string | null }): string =>
   hostname === null || hostname === '' ? id : hostname
 
+/** How to end a wait for tasks on nodes that are down. */
+export const removeNodeAdvice = (nodes: readonly SwarmNode[]): string =>
+  `bring the node back, or, to continue without the data on it, power it off and run "docker node rm ${nodes.map(({ id }) => id).join(' ')}"`
+
 /**
  * A finding's progress towards a removal.
  * - `watching`: in quarantine; nothing is modified.

@@ -1,11 +1,15 @@
 /** Compares the services around a removal before and after its scale-down. Times are in ms. */
 import { sha256 } from '../../../lib/sha256.ts'
-import { labelOf, nameIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
+import { labelOf, nameIn, networksIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
 import type { JsonMap } from '../document.ts'
 import { isUp, restartText, templateText } from '../health.ts'
 import { isAtZero, restartOf, type Role } from '../role.ts'
 import { endedByItself } from '../rollout/lineage.ts'
 import type { ServiceHistory } from '../rollout/types.ts'
+import { sharesPort } from '../swarm/published-ports.ts'
+import type { ServiceSpec } from '../swarm/types.ts'
+import { writtenByBoth } from '../swarm/volume-mounts.ts'
+import { newlyWritten } from '../swarm/writers.ts'
 import type { Neighbour, Outage, PruneRemoval } from './unit.ts'
 
 export interface LiveService {
@@ -61,6 +65,21 @@ export const neighbourOf = (
   if (hasFailed && !hasSurvivor && !brokeBefore) return null
   const seen = { replicas: running.length, running: idsOf(running), ended: idsOf(ended), endings: 0, downAt: null }
   return { ...about, ...seen, name: nameIn(live.Spec), template: templateDigest(live) }
+}
+
+/** The declared services that will take a volume or a port from a dropped service on one of the client's networks. */
+export const successorsFor = (
+  client: LiveObject,
+  declared: readonly ServiceSpec[],
+  { dropped, services }: Record<'dropped' | 'services', readonly LiveObject[]>,
+): string[] => {
+  const networks = networksIn(client.Spec)
+  const reachable = dropped.filter(({ Spec }) => networksIn(Spec).some((id) => networks.includes(id)))
+  const replaces = (service: ServiceSpec, live: LiveObject): boolean => {
+    const spec = service as unknown as JsonMap
+    return sharesPort(live, service) || writtenByBoth(spec, live.Spec).some(({ name }) => newlyWritten(spec, services).includes(name))
+  }
+  return declared.filter((service) => reachable.some((live) => replaces(service, live))).map(({ Name }) => Name)
 }
 
 export const isUnchanged = (neighbour: Neighbour, { live }: LiveService): boolean =>

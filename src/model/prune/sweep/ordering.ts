@@ -3,7 +3,7 @@ import type { SyncPolicy } from '../app-set.ts'
 import { roleLabel } from '../role.ts'
 import type { Rename, ServiceRollout } from '../rollout/types.ts'
 import { emptySetText } from './gate.ts'
-import { objectText, type PruneRule, type Unit } from './unit.ts'
+import { objectText, type PruneRule, type PruneRemoval, type Unit } from './unit.ts'
 
 /**
  * An application's progress at its current commit.
@@ -77,6 +77,12 @@ export const volumeWait = (application: string, services: readonly Pick<ServiceR
   return names.length === 0
     ? null
     : `service ${names.join(', ')} may be an unfinished migration, so the volumes stay until it completes or has run for 7 days; if it is a server, add ${roleLabel}: server to its deploy.labels; ${overrideText(application)}`
+}
+
+/** Whether the services that a removal has stopped are the only cause of a commit's refusal. Each would then wait for the other. */
+export const isOnlyCause = (removal: PruneRemoval | undefined, refusalCauses: readonly (string | null)[]): boolean => {
+  if (removal === undefined || removal.body.scaledAt === null || refusalCauses.length === 0) return false
+  return refusalCauses.every((cause) => removal.body.members.some(({ kind, name }) => kind === 'service' && name === cause))
 }
 
 export const notAppliedText = (application: string): string => `${application} has not been applied successfully at its current commit`

@@ -3,7 +3,7 @@
  * anything that blocks the removal, and the tasks. It speeds nothing up and skips no check.
  */
 import { drainText, type Drain } from './drain.ts'
-import { nodeText, type FindingStage, type Read, type SwarmNode } from './facts.ts'
+import { nodeText, removeNodeAdvice, type FindingStage, type Read, type SwarmNode } from './facts.ts'
 import type { LiveTask } from '../diff/observed.ts'
 
 /** A service that is verified as dropped. A deleted one counts while its removal still has tasks. */
@@ -68,7 +68,7 @@ export const pruneFirst = ({ dropped, tasks, nodes, drain }: PruneFirstInput): P
   const down = nodes.value.filter((one) => one.state === 'down' && holding.has(one.id))
   if (down.length > 0) {
     const names = down.map(nodeText).join(', ')
-    const why = `tasks of undeclared services (${dropped.value.map((one) => one.name).join(', ')}) are on nodes that are down: ${names}. Restore the nodes, remove them from the Swarm, or disable pruneFirst`
+    const why = `tasks of undeclared services (${dropped.value.map((one) => one.name).join(', ')}) are on nodes that are down: ${names}; ${removeNodeAdvice(down)}, or disable pruneFirst`
     return { kind: 'refuse', why }
   }
   for (const one of dropped.value) {

@@ -1,7 +1,7 @@
 /** Git cannot restore data, so a pruned release's volumes and adopted secrets outlive its stack. Times are in ms. */
 import { iso } from '../../../lib/iso-time.ts'
 import { defaultGraceMs } from '../../settings/sweep.ts'
-import { objectText, type PruneRemoval, type PruneRemovalBody, type Retention } from './unit.ts'
+import { objectText, releaseKey, type PruneRemoval, type PruneRemovalBody, type Retention } from './unit.ts'
 import { volumeNodeTexts } from './volume-nodes.ts'
 
 const defaultVolumeGraceMs = 7 * 86_400_000
@@ -29,8 +29,8 @@ export const retainedUntil = ({ since, until }: Retention, { volumeGraceMs }: Gr
 export const isDormant = ({ state, body }: PruneRemoval, graces: Graces, now: number): boolean =>
   state === 'retaining' && body.retention !== undefined && dataOf(body).length > 0 && now < retainedUntil(body.retention, graces)
 
-/** The date, the way back, and how to delete sooner. */
-export const retentionText = ({ release, body }: PruneRemoval, until: number): string => {
+/** The date, the way back, and how to keep the data or delete it sooner. */
+export const retentionText = ({ clusterId, release, body }: PruneRemoval, until: number): string => {
   const data = dataOf(body)
   const commands = [...Map.groupBy(data, ({ kind }) => kind)].map(
     ([kind, all]) => `"docker ${kind} rm ${all.map(({ name }) => name).join(' ')}"${kind === 'volume' ? ' on its node' : ''}`,
@@ -40,6 +40,8 @@ export const retentionText = ({ release, body }: PruneRemoval, until: number): s
     ...(body.retention?.unchecked ?? []).map(({ why }) => why),
     `to get back the data that still exists, declare release ${release} again`,
     ...volumeNodeTexts((body.volumeNodes ?? []).filter(({ volume }) => body.volumeNames.includes(volume))),
+    `to keep the data, run "leasehold hold add ${releaseKey({ clusterId, release })} --reason TEXT"`,
+    ...(body.isDisposable ? ['turning off syncPolicy.disposable does not keep it'] : []),
     `to delete the data sooner, run ${commands.join(' and ')}, or lower --prune-volume-grace`,
   ].join('; ')
 }

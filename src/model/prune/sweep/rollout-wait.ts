@@ -24,6 +24,8 @@ interface Deletion extends Pick<Unit, 'droppedAt' | 'hasAnonymousVolumes'> {
   comparedSince: number | null
   /** When its services were deleted; null or missing before that. */
   servicesGoneAt?: number | null
+  /** The commit is refused only because of its stopped services, so they do not wait for the apply. */
+  blocksApply?: boolean
 }
 
 const isFailing = (state: RolloutState): boolean => state === 'failed' || state === 'progressing'
@@ -44,6 +46,12 @@ const covers = ({ services }: HoldOverride, { service, state }: ServiceRollout):
 
 /** A commit that only needs time uses the quarantine for that, so a routine prune takes no longer. */
 export const rolloutWait = ({ application, progress, rollout, history }: Dependent, deletion: Deletion): RolloutWait => {
+  if (deletion.blocksApply && rollout.state !== 'unknown') {
+    const services = rollout.services.filter((one) => one.state !== 'pending')
+    const deployed = { ...rollout, ...stateOfAll(services), services }
+    const wait = rolloutWait({ application, progress: 'applied', rollout: deployed, history }, { ...deletion, blocksApply: false })
+    return { ...wait, volumesWaitFor: notAppliedText(application) }
+  }
   const { overrides, droppedAt = -Infinity, hasAnonymousVolumes, comparedSince } = deletion
   // The history of a deleted service has its name as the key, and does not count.
   const historyOf = ({ service }: ServiceRollout): ServiceHistory | undefined =>

@@ -127,6 +127,8 @@ export interface Neighbour {
   endings: number
   /** When it lost all its running tasks, in ms; null once it has recovered. */
   downAt: number | null
+  /** The declared services that wait under `pruneFirst` to replace a dropped service on one of its networks. */
+  successors?: readonly string[]
 }
 
 /** A failure of declared services while a removal had stopped others. */
@@ -180,6 +182,7 @@ export interface PruneRemovalBody extends Pick<
   | 'first'
   | 'droppedAt'
   | 'hasAnonymousVolumes'
+  | 'isDisposable'
 > {
   /** Bound by id before the first change; only the release's records are added later. */
   members: BoundObject[]

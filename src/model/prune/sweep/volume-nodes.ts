@@ -6,6 +6,9 @@ import { nodeText } from './facts.ts'
 import { placesIn, type VolumePlace } from './node-volumes.ts'
 import type { VolumeNode } from './unit.ts'
 
+/** How long a task that started on another node than its data is reported. */
+export const strayTaskReportMs = 30 * 86_400_000
+
 const mountedNow = (tasks: readonly LiveTask[], { uid, volume }: VolumePlace): string[] =>
   placesIn(tasks.filter(isUp)).flatMap((one) => (one.uid === uid && one.volume === volume ? [one.nodeId] : []))
 
@@ -27,7 +30,7 @@ export const volumeNodesOf = (
 
 const nodeOf = ({ nodeId, hostname }: VolumeNode): RecordedNode => ({ id: nodeId, hostname })
 const namesOf = (nodes: readonly VolumeNode[]): string => nodes.map(nodeOf).map(nodeText).join(', ')
-export const constraintOf = ({ id, hostname }: RecordedNode): string => (hostname ? `"node.hostname == ${hostname}"` : `"node.id == ${id}"`)
+const constraintOf = ({ id, hostname }: RecordedNode): string => (hostname ? `"node.hostname == ${hostname}"` : `"node.id == ${id}"`)
 
 /** For each volume, its nodes and the constraint that brings a task back to the data. */
 export const volumeNodeTexts = (nodes: readonly VolumeNode[]): string[] =>

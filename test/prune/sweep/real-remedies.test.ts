@@ -1,0 +1,154 @@
+/** Follows the printed remedies literally, on a real Swarm of two nodes. The controller's clock is simulated. */
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { mentions } from '../../support/mentions.ts'
+import { namesOn, realWorld } from '../../support/prune-real.ts'
+import { loadPostgres } from '../../support/services/postgres-image.ts'
+import { postgresPrograms } from '../../support/services/postgres.ts'
+import { serviceOr } from '../../support/services/skip.ts'
+import { startSwarm, swarmAvailable, type Swarm } from '../../support/services/swarm.ts'
+
+const long = { timeout: 600_000 }
+const pruning = { prune: true, pruneResources: true }
+const constraintIn = (text) => ({ placement: { constraints: [/add "(.+?)" to the deploy.placement.constraints/.exec(text)[1]] } })
+const commandIn = (text) => /run "docker (.+?)"/.exec(text)[1].split(' ')
+
+serviceOr(
+  'a Swarm and PostgreSQL',
+  swarmAvailable() && postgresPrograms() !== null,
+  'run scripts/test-services.sh release as root',
+)('the printed remedies', () => {
+  let swarm: Swarm
+  let image = ''
+  let postgres
+
+  beforeAll(async () => {
+    swarm = await startSwarm(2)
+    image = await swarm.loadImage()
+    postgres = await loadPostgres(`${swarm.socket}.image`, [swarm.node(1).socket, swarm.node(2).socket])
+  }, 300_000)
+
+  afterAll(() => swarm?.stop(), 120_000)
+
+  /** Deploys `app` without a constraint, with its data on node 2. */
+  const world = async (name: string, app: object, policy = {}) => {
+    const w = await realWorld(swarm, image, name)
+    onTestFinished(() => w.close(), 120_000)
+    const stack = (key: string, more = {}) => ({
+      services: { [key]: { ...w.service(app), volumes: ['data:/data'], ...more } },
+      volumes: { data: {} },
+    })
+    const { docker } = swarm.node(2)
+    const writers = async () => (await docker(['ps', '-f', `volume=${name}_data`, '--format', '{{.Names}}'])).split('\n').filter(Boolean)
+    const containerOf = async (key: string) => (await writers()).find((one) => one.startsWith(`${name}_${key}.`))
+    const error = async () => (await w.prune().service.application(name)).error
+    await swarm.docker(['node', 'update', '--availability', 'pause', swarm.node(1).hostname])
+    await w.deploy(stack('app'), 1, { policy })
+    await swarm.docker(['node', 'update', '--availability', 'active', swarm.node(1).hostname])
+    await w.pass()
+    return {
+      ...w,
+      stack,
+      error,
+      writers,
+      containerOf,
+      exec: async (key: string, ...command: string[]) => (await docker(['exec', await containerOf(key), ...command])).trim(),
+      async push(compose: object) {
+        w.repo.commit(w.filesOf(name, compose))
+        await w.pass(2)
+        return error()
+      },
+      startsAlone: (key: string) =>
+        w.passUntil(async () => {
+          expect((await writers()).length).toBeLessThan(2)
+          return (await containerOf(key)) !== undefined
+        }, `${key} runs`),
+    }
+  }
+
+  const sql = async (w, key: string, query: string) => {
+    await w.polled(() => w.exec(key, 'psql', '-c', 'select 1').then(Boolean, () => false), `${key} accepts connections`)
+    return w.exec(key, 'psql', '-Atc', query)
+  }
+  const fill = (w) => sql(w, 'app', 'create table orders as select generate_series(1, 100)')
+  const expectRows = async (w) => {
+    await w.startsAlone('db')
+    expect([await sql(w, 'db', 'select count(*) from orders'), await w.volumes([1]), await w.error()]).toEqual(['100', [''], null])
+  }
+
+  it('keep every row after docker service rm', long, async () => {
+    const w = await world('rm', postgres)
+    await fill(w)
+    const refusal = await w.push(w.stack('db'))
+    expect(refusal).not.toContain('syncPolicy')
+    await swarm.docker(commandIn(refusal))
+    await w.polled(async () => (await w.tasks()).length === 0, 'Swarm has forgotten the tasks')
+    await w.restart()
+    await w.pass(2)
+    expect(await namesOn(swarm, 'rm_db')).toEqual([])
+    await w.push(w.stack('db', { deploy: constraintIn(await w.error()) }))
+    await expectRows(w)
+  })
+
+  it('keep every row after pruneFirst', long, async () => {
+    const w = await world('first', postgres, pruning)
+    await fill(w)
+    const [, key] = /set syncPolicy\.(\w+) to delete first_app before/.exec(await w.push(w.stack('db')))
+    w.declare({ name: 'first', policy: { ...pruning, [key]: true } })
+    await w.pass(4)
+    expect(await sql(w, 'app', 'select count(*) from orders')).toBe('100')
+    await w.push(w.stack('db', { deploy: constraintIn(await w.error()) }))
+    await expectRows(w)
+  })
+
+  it('keep the uploaded files after the label, which does not cover the next rename', long, async () => {
+    const w = await world('files', {})
+    await w.exec('app', 'sh', '-c', 'echo photo > /data/upload')
+    const [, key, value] = /never a database, set (\S+): "(.+?)" in the deploy.labels of files_web$/.exec(await w.push(w.stack('web')))
+    const labels = { [key]: value }
+    const deploy = { labels, ...constraintIn(await w.push(w.stack('web', { deploy: { labels } }))) }
+    expect(await w.push(w.stack('web', { deploy }))).toBeNull()
+    await w.running(2)
+    expect([await w.exec('web', 'cat', '/data/upload'), await w.volumes([1])]).toEqual(['photo', ['']])
+    await swarm.docker(['node', 'update', '--label-add', 'files=yes', swarm.node(2).hostname])
+    deploy.placement.constraints = ['node.labels.files == yes', 'node.role == worker', 'node.platform.os == linux']
+    expect(await w.push(w.stack('www', { deploy }))).toMatch(/^files: service files_www would write .* dropped service files_web/)
+  })
+
+  it('are not needed to replace a failed job', long, async () => {
+    const w = await world('job', {})
+    const withJob = (key: string, command: string) => {
+      const deploy = { mode: 'replicated-job', restart_policy: { condition: 'none' } }
+      const compose = w.stack(key, { command: ['sh', '-c', command], deploy })
+      return { ...compose, services: { ...compose.services, ...w.stack('app').services } }
+    }
+    await w.push(withJob('migrate', 'exit 1'))
+    await w.polled(async () => (await w.tasks()).includes('failed'), 'the job has failed')
+    await w.push(withJob('hotfix', 'exit 0'))
+    await w.passUntil(async () => (await w.tasks()).includes('complete'), 'the hotfix has completed')
+  })
+
+  // This test removes node 2, so it is the last.
+  it('restore a service only after its stopping task, or after its node is removed', long, async () => {
+    const command = ['sh', '-c', 'until [ -e /stop ]; do sleep 1; done']
+    const w = await world('slow', { command, stop_signal: 'SIGTERM', stop_grace_period: '10m' }, pruning)
+    const replicas = async () => (await swarm.get('/services/slow_app')).Spec.Mode.Replicated.Replicas
+    const stack = w.stack('app', { deploy: { placement: { constraints: ['node.role == worker'] } } })
+    await w.push(stack)
+    const dropAndRevert = async () => {
+      w.repo.commit(w.filesOf('slow', { services: { idle: w.idle.services.app } }))
+      await w.reaches('scaled')
+      expect([await w.push(stack), await replicas()]).toEqual([mentions('stopping task of slow_app'), 0])
+    }
+    await dropAndRevert()
+    await w.exec('app', 'sh', '-c', ': > /stop')
+    await w.polled(async () => (await w.writers()).length === 0, 'the task has stopped')
+    await w.startsAlone('app')
+    await w.running(1)
+
+    await dropAndRevert()
+    await swarm.node(2).kill('SIGKILL')
+    await w.passUntil(async () => (await w.error()).includes(`${swarm.node(2).hostname}, which is down`), 'the node is down')
+    await swarm.docker(commandIn(await w.error()))
+    await w.passUntil(async () => (await replicas()) === 1, 'the service is restored')
+  })
+})

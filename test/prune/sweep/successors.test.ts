@@ -1,0 +1,113 @@
+/** On a fake Swarm of three nodes, the service `db` of the release `pg` has the data of the volume `pg_data` on node 2. */
+import { describe, expect, it } from 'vitest'
+import { mentions } from '../../support/mentions.ts'
+import { pruneWorld } from '../../support/prune-sweeps.ts'
+import { playedNode } from '../../support/prune-volumes.ts'
+import { releaseFile } from '../../support/prune-world.ts'
+
+const db = { image: 'postgres:17', volumes: ['data:/data'] }
+const pinned = (...constraints) => ({ ...db, deploy: { placement: { constraints } } })
+const pin = 'add "node.hostname == host-node2"'
+const pruneFirst = { prune: true, pruneResources: true, pruneFirst: true }
+
+const deployed = async ({ policy = {}, services = { db }, data = {}, tasks = [{ node: 2 }] } = {}) => {
+  const w = await pruneWorld({ apps: [] })
+  const specs = [{ Role: 'manager' }, { Role: 'worker', Labels: { Disk: 'ssd' } }, { Role: 'worker' }]
+  w.wire.nodes = specs.map((Spec, index) => ({ ...playedNode(`node${index + 1}`).listed, Spec }))
+  w.fake.tasks.set('pg_db', tasks)
+  w.wire.after = () => w.replicas('pg_db') === 0 && w.fake.tasks.delete('pg_db')
+  const commit = (next, release = 'pg') => {
+    const compose = JSON.stringify({ services: next, volumes: { data: { name: 'pg_data', ...data } } })
+    w.repo.commit({ 'shop.releases.yaml': releaseFile({ [release]: {} }), [`${release}.yml`]: compose })
+  }
+  commit(services)
+  w.declare({ name: 'shop', policy, more: { allow: { volumes: ['pg_data'] } } })
+  await w.pass()
+  return {
+    ...w,
+    commit,
+    shown: () => w.prune().service.application('shop'),
+    /** @returns the plan's notes, each after its code */
+    async plan(next, release?) {
+      commit(next, release)
+      const [{ plan }] = await w.prune().service.plan('shop')
+      return plan.releases[0].notes.flatMap(({ code, text }) => (text.includes('is reused') ? [] : [`${code}: ${text}`]))
+    },
+  }
+}
+
+describe('the successor of a deleted service', { timeout: 120_000 }, () => {
+  it('is refused unless its constraints admit only the node with the data', async () => {
+    const w = await deployed()
+    w.fake.take('service', 'pg_db')
+    await w.restart()
+    for (const [postgres, notes] of [
+      [db, [mentions('refused', pin)]],
+      [pinned('node.role == worker'), [mentions('refused', pin)]],
+      [pinned('node.role == manager'), [mentions('refused', 'replace', 'host-node2')]],
+      [pinned('node.labels.disk == ssd'), [mentions('refused', 'admit no node')]],
+      [pinned('node.hostname == host-node3'), [mentions('warning', 'pinned to node host-node3')]],
+      [pinned('Node.Labels.Disk==SSD'), []],
+      [pinned('node.role != manager', 'node.id != node3'), []],
+      [{ ...db, deploy: { mode: 'global' } }, []],
+    ])
+      expect(await w.plan({ postgres })).toEqual(notes)
+    expect(await w.plan({ db }, 'store')).toEqual([mentions('refused', pin)])
+    expect(await w.plan({ db })).toEqual([mentions('warning', pin)])
+  })
+
+  it.each([
+    ['a remote volume', { data: { driver: 'rexray' } }, []],
+    ['an external volume', { data: { external: true } }, [mentions('warning', 'external', pin)]],
+    ['an unknown node', { tasks: [] }, [mentions('warning', 'unknown')]],
+    ['a node that has left', { tasks: [{ node: 4 }] }, [mentions('warning', 'left the Swarm')]],
+    ['two nodes', { tasks: [{ node: 2 }, { node: 3 }] }, [mentions('refused', 'add "node.hostname != host-node1"')]],
+    ['a dropped sidecar on another node', { services: { db, backup: { ...db, image: 'backup:1' } } }, [mentions('refused', pin)]],
+  ])('is planned for %s', async (_, options, notes) => {
+    const w = await deployed(options)
+    for (const name of w.names('pg_').filter(w.service)) w.fake.take('service', name)
+    await w.pass()
+    expect(await w.plan({ postgres: db })).toEqual(notes)
+  })
+
+  it('follows its namesake in a renamed release, not a sidecar of the same image', async () => {
+    const w = await deployed({ services: { db, dump: db } })
+    w.fake.take('service', 'pg_db')
+    expect(await w.plan({ db }, 'store')).toEqual([mentions(pin), mentions('docker service rm pg_dump')])
+  })
+
+  it('is sent to the last node of a service that moved and returned, and is refused if the nodes cannot be listed', async () => {
+    const w = await deployed()
+    for (const node of [3, 2]) {
+      w.fake.tasks.set('pg_db', [{ node }])
+      await w.pass()
+    }
+    w.fake.take('service', 'pg_db')
+    expect(await w.plan({ postgres: db })).toEqual([mentions(pin)])
+    w.wire.before = (call) => call === 'GET /nodes' && Promise.reject(new Error('no leader'))
+    expect(await w.plan({ main: db })).toEqual([mentions('refused', 'no leader')])
+  })
+
+  it('keeps a warning for 30 days after it starts on another node', async () => {
+    const w = await deployed()
+    w.fake.take('service', 'pg_db')
+    w.commit({ postgres: pinned('node.id == node1') })
+    await w.pass()
+    expect((await w.shown()).releases[0].notes).toMatchObject([{ topic: 'volume', text: mentions('host-node1', 'host-node2') }])
+    await w.pass(2, 15 * 86_400_000)
+    expect((await w.shown()).releases[0].notes).toEqual([])
+  })
+})
+
+it('stops nothing under pruneFirst until the successor is pinned', { timeout: 120_000 }, async () => {
+  const w = await deployed({ policy: pruneFirst })
+  w.commit({ postgres: db })
+  await w.pass(4)
+  expect([w.replicas('pg_db'), (await w.shown()).error]).toEqual([1, mentions(pin)])
+  const postgres = pinned('node.hostname == host-node2')
+  w.fake.tasks.set('pg_postgres', [{ node: 2 }])
+  w.commit({ postgres })
+  await w.pass(5)
+  expect([w.replicas('pg_db'), w.replicas('pg_postgres')]).toEqual([undefined, 1])
+  expect(await w.plan({ postgres, backup: { ...db, image: 'backup:1' } })).toEqual([])
+})
