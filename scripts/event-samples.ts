@@ -132,6 +132,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'host.requested': [{ type: 'mac2.metal', zone: 'us-east-1a' }],
   'host.allocated': [{ cloudId: 'h-0123456789abcdef0', adopted: false }],
   'backend.updated': [{ settings: 'regions' }],
+  'backend.left-account': [{ scope: 'aws:123456789012', machines: 'instance i-0abc in us-east-1' }],
   'backend.deleted': [{}],
   'applications.loaded': [
     { applications: 3, source: 'https://git.example.org/ops main applications.yaml', commit: '4f9c1d2e8a7b' },

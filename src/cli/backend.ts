@@ -50,21 +50,23 @@ export const define = (command: Command, cli: Cli): void => {
     .command('remove')
     .alias('delete')
     .summary('Remove a backend')
-    .description('Remove a backend. Its remaining resources are drained first.')
+    .description('Remove a backend and free its name. If it still has boxes or resources, it drains first, and the command lists them.')
   remove.argument('<name>').option('--project <project>', 'project name')
   withJson(withConnection(remove))
   examples(remove, 'backend remove lab --project web')
   act(remove, async (flags, name = '') => {
     const { client, settings } = await cli.session(flags)
-    const { body } = await client.call<{ backend?: BackendView; warnings?: string[] }>('DELETE', `/v1/backends/${segment(name)}`, {
-      query: { project: settings.project.value },
-    })
-    for (const warning of body.warnings ?? []) cli.warn(warning)
-    cli.show(
-      flags,
-      body.backend ?? body,
-      () => `Removed backend ${name}. It stays listed as draining until its remaining resources are gone.\n`,
+    const { body } = await client.call<{ backend?: BackendView; draining?: boolean; warnings?: string[] }>(
+      'DELETE',
+      `/v1/backends/${segment(name)}`,
+      {
+        query: { project: settings.project.value },
+      },
     )
+    for (const warning of body.warnings ?? []) cli.warn(warning)
+    const { backend, draining, warnings } = body
+    const remark = draining === false ? '' : ' It stays listed as draining until its remaining resources are gone.'
+    cli.show(flags, { ...backend, draining, warnings }, () => `Removed backend ${name}.${remark}\n`)
   })
 }
 
@@ -109,10 +111,13 @@ const settingsOf = (flags: Flags): (readonly [string, unknown])[] => {
 const defineUpdate = (command: Command, cli: Cli): void => {
   command
     .summary("Change a backend's settings")
-    .description("Change a backend's settings or credentials. The account must stay the same, and existing boxes are not changed.")
+    .description(
+      "Change a backend's settings or credentials. The account must stay the same unless you pass --new-account, and existing boxes are not changed.",
+    )
     .argument('<name>')
     .option('--project <project>', 'project name')
     .option('--set <key=value>', 'provider setting; repeatable. The value null restores the default', keyValue)
+    .option('--new-account', 'move the backend to the account that it reaches now, such as a recreated namespace')
     .option('--default', "make it the project's default")
   withJson(withConnection(withSetupFile(command)))
   examples(
@@ -120,20 +125,23 @@ const defineUpdate = (command: Command, cli: Cli): void => {
     'backend update lab --set graceSeconds=15',
     'backend update ec2 --setup-file setup.sh',
     'backend update lab --set graceSeconds=null --default',
+    'backend update k8s --new-account',
   )
   act(command, async (flags, name = '') => {
-    if (!flags['set'] && !flags['default'] && flags['setupFile'] === undefined)
-      throw usageError('specify --set KEY=VALUE, --setup-file FILE or --default')
+    if (!flags['set'] && !flags['default'] && !flags['newAccount'] && flags['setupFile'] === undefined)
+      throw usageError('specify --set KEY=VALUE, --setup-file FILE, --default or --new-account')
     const { client, settings } = await cli.session(flags)
     const body = {
       config: { ...Object.fromEntries(settingsOf(flags)), ...readSetupFile(flags, cli) },
       ...(flags['default'] ? { isDefault: true } : {}),
+      ...(flags['newAccount'] ? { newAccount: true } : {}),
     }
     const request = { body, query: { project: settings.project.value } }
     const path = `/v1/backends/${segment(name)}`
     const { backend, warnings } = (await client.call<{ backend: BackendView; warnings?: string[] }>('PATCH', path, request)).body
     for (const warning of warnings ?? []) cli.warn(warning)
-    cli.show(flags, { ...backend, warnings }, () => `Updated backend ${backend.name}.\n`)
+    const account = flags['newAccount'] ? ` Its account is ${backend.scope}.` : ''
+    cli.show(flags, { ...backend, warnings }, () => `Updated backend ${backend.name}.${account}\n`)
   })
 }
 

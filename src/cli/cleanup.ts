@@ -113,7 +113,7 @@ const lineOf = ({ action, leaseID, slug, provider, cloudID, reason, why }: Clean
 const summaryOf = ({ decisions, dryRun }: CleanupReport): string => {
   if (decisions.length === 0) return 'no direct boxes or claims were found'
   const count = (action: CleanupRow['action']): number => decisions.filter((row) => row.action === action).length
-  const reset = decisions.filter((row) => row.reason === 'engine_reset' && row.outcome === null).length
+  const reset = decisions.filter((row) => ['engine_reset', 'account_left'].includes(row.reason) && row.outcome === null).length
   const chosen = count('delete') + count('forget') - reset
   const rest = `${count('skip')} skipped, ${count('report')} reported${reset > 0 ? `, ${reset} ${dryRun ? 'to forget' : 'forgotten'}` : ''}`
   if (dryRun) return `dry run: ${chosen} to delete, ${rest}`

@@ -9,6 +9,7 @@ import type { LeaseView } from '../model/wire/index.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
 import {
+  accountText,
   backstopWarning,
   blockedText,
   describeLease,
@@ -94,7 +95,9 @@ const reportUnfinished = (cli: Cli, { collector }: LeaseHandle, { code, lease }:
   const hasFailed = code === 'failed' || code === 'needs_review'
   if (flags.wait === false && !(needsCleanup && hasFailed)) return
   const { retryAt, state, needsPerson, error } = lease.cleanup
-  const retry = needsCleanup ? directRetry(lease) : `The coordinator will retry; check with "leasehold status ${lease.id}"`
+  const retry = needsCleanup
+    ? directRetry(lease)
+    : `The coordinator will retry; check with "leasehold status ${lease.id}"${accountText(lease)}`
   const needsReview = code === 'needs_review' || (state === 'failed' && (retryAt === null || needsPerson))
   const next = `${remainingText(lease)} ${needsReview ? personText(lease) + (needsCleanup ? '. Its claim is kept' : '') : retry}`
   const warning = backstopWarning(lease)

@@ -55,6 +55,9 @@ const isWorkedOn = ({ cleanup }: LeaseView): boolean => cleanup.claimExpiresAt !
 /** A block that was just lifted is still shown until the coordinator rechecks the removal. */
 const heldAfterMs = 1000
 
+/** A coordinator checks a changed account again within this time. */
+const unreachableAfterMs = 12_000
+
 /** Polls until the removal is final, held, over or far `enough`, `limitMs` have passed, or the signal aborts. Tolerates a coordinator restart. */
 export const waitForRemoval = async (
   client: Client,
@@ -79,6 +82,8 @@ export const waitForRemoval = async (
     if (held && performance.now() - start >= heldAfterMs) return { lease: latest, final: false, held, over: false }
     // Without a coordinator the next try is the next command's.
     if (client.url === directAddress && hasFailed(latest)) return { lease: latest, final: false, held, over: false }
+    const wasTried = latest.cleanup.attempts > tries || performance.now() - start >= unreachableAfterMs
+    if (latest.cleanup.accountUnreachable && wasTried) return { lease: latest, final: false, held, over: false }
     if (isWorkedOn(latest)) deadline = Math.min(performance.now(), start + workingMs) + limitMs
     const left = deadline - performance.now()
     if (left <= 0 || signal?.aborted || enough?.(latest)) return { lease: latest, final: false, held, over: false }

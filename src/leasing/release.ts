@@ -71,7 +71,7 @@ const awaitDeletion = async (holder: Holder, before: LeaseView, released: LeaseV
   if (held) return { code: 'blocked', lease }
   if (over) return { code: lease.cleanup.state === 'closed' ? 'closed' : 'needs_review', lease }
   const why = lease.cleanup.error ?? (signal?.aborted ? 'the wait was interrupted' : `timed out after ${limitMs / 1000} s`)
-  const isFailure = holder.direct ? hasFailed(lease) : lease.cleanup.state === 'failed'
+  const isFailure = lease.cleanup.accountUnreachable ?? (holder.direct ? hasFailed(lease) : lease.cleanup.state === 'failed')
   return { code: isFailure ? 'failed' : 'unverified', lease, why }
 }
 

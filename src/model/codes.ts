@@ -253,6 +253,10 @@ export const eventCodes = {
   'host.requested': entry<{ type: string; zone: string }>('info', (p) => `Dedicated host requested: ${p.type} in ${p.zone}`),
   'host.allocated': entry<{ cloudId: string; adopted: boolean }>('info', (p) => `Dedicated host ${p.cloudId} allocated`),
   'backend.updated': entry<{ settings: string }>('info', (p) => `Backend updated: ${p.settings}`),
+  'backend.left-account': entry<{ scope: string; machines: string }>(
+    'warning',
+    (p) => `Account ${p.scope} is no longer swept by this backend; these may still exist and be billed: ${p.machines}`,
+  ),
   'backend.deleted': entry<Record<never, never>>('info', () => 'Backend deleted and draining'),
   'applications.loaded': entry<{ applications: number; source: string; commit: string | null }>(
     'info',
@@ -333,6 +337,7 @@ export const findingCodes = {
   kept: 'A label, flag, protection or attachment at the provider keeps a resource that would otherwise be deleted.',
   'kept-overdue': 'A resource has been kept from deletion for over a day, or its project does not allow retention.',
   'backstop-due': 'A machine is being kept, but its backstop could not be postponed and will destroy it.',
+  'backstop-lost': 'A leased machine has lost its backstop, so only a running coordinator will end it.',
   orphan: 'A resource is no longer needed, and two independent facts verify that this installation manages it.',
   undeclared: 'Signed records show that this installation manages a release or object that git no longer declares.',
   'prune-unfinished': 'A removal on a Swarm failed or left resources behind. Every sweep retries it.',
@@ -344,7 +349,7 @@ export const findingCodes = {
   protected: 'A resource would be an orphan but is protected from deletion.',
   'left-behind': 'A manually closed removal left resources behind. They are not deleted automatically.',
   'not-seen': 'An expected box was absent from a complete inventory. Lookups by id will confirm whether it is missing.',
-  missing: 'A box no longer exists, and this installation did not delete it.',
+  missing: 'A box no longer exists or can never run again, and this installation did not end it.',
   'scope-stranded': 'A backend now points to a different account than the one that contains its boxes.',
   'denied-kind': 'Permission to list a resource kind was denied, so its resources are unknown.',
   'counts-implausible':

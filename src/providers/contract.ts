@@ -92,6 +92,8 @@ export interface Provider extends Timing {
   readonly removeDeadlineSeconds?: number
   /** The backstop is the guest script of `cloud/`, which obeys an explicit keep label on its machine. */
   readonly backstopReadsLabels?: true
+  /** The backstop also ends a machine that is stopped. */
+  readonly backstopEndsStopped?: true
   /** Listings do not show a machine's `power`, so sweeps read each orphaned machine. */
   readonly powerNeedsRead?: true
   /** The provider calls `context.charge` before each request. Otherwise each method call counts as one request. */
@@ -114,10 +116,15 @@ export interface Provider extends Timing {
   completeConfig?(config: Config, context: CompleteContext): Promise<Config>
   /** The stored settings that an existing backend keeps if its declaration omits them, such as a default that has since changed. */
   keptSettings?(stored: Config): Config
+  /** The setting in which `completeConfig` pins the credentials' account. A move to another account clears it. */
+  readonly accountSetting?: string
   /** The locations of one backend, the preferred one first. Default: `locations`. */
   locationsOf?(config: Config): readonly string[]
-  /** Asks the service which account the credentials belong to. If it has no account id, create a marker, but only for a new backend. */
-  scope(config: Config, context: CallContext & { isNewBackend?: true }): Promise<ScopeOutcome>
+  /**
+   * Asks the service which account the credentials belong to. If it has no account id, create a marker, but only for a new backend.
+   * With `isFresh`, bypass any cache: the caller wants to know whether the account can still be read.
+   */
+  scope(config: Config, context: CallContext & { isNewBackend?: true; isFresh?: true }): Promise<ScopeOutcome>
   /** Checks the configuration and permissions without side effects. `scope` is that of an existing backend. */
   doctor(config: Config, context: CallContext & { scope?: string }): Promise<DoctorCheck[]>
   /** The least permissions that this backend needs, in the service's own format: `report` for listing only, and `full`. No request is made. */
@@ -191,8 +198,8 @@ export interface Provider extends Timing {
   readonly stopped?: Change.StoppedBoxes
   /** Reads how a box differs from one that would be created now. The engine itself compares the backend's settings then and now. */
   drift?(resource: ResourceIdentity, machine: MachineSpec, config: Config, context: CallContext): Promise<Drift[]>
-  /** Reads an object that listings omit, by any of its names, for `explain`. It is for the built-in `docker` provider. */
-  readUnlisted?(name: string, config: Config, context: CallContext): Promise<FoundResource | null>
+  /** Reads an object that listings omit, by any of its names, for `explain`. It is for the built-in `docker` and `aws` providers. */
+  readUnlisted?(name: string, config: Config, context: CallContext, location: string): Promise<FoundResource | null>
 }
 
 /** Keys of a backend's configuration that the engine reads and validates. `parseConfig` must ignore them. */

@@ -63,9 +63,10 @@ export const insertOpenAttempt = async (
     .execute()
 }
 
-/** Every location that a backend has ever used. Costs one index lookup per location, however many attempts exist. */
+/** Every location that a backend has ever used in its present account. Costs one index lookup per location, however many attempts exist. */
 export const usedLocations = async (store: Store, project: string, backend: string): Promise<string[]> => {
-  const first = sql`select min(location) from attempts where project = ${project} and backend = ${backend}`
+  const first = sql`select min(location) from attempts where project = ${project} and backend = ${backend}
+    and scope = coalesce((select b.scope from backends b where b.project = ${project} and b.name = ${backend}), scope)`
   const query = sql<{ name: string }>`with recursive used (name) as (
       select (${first}) union all select (${first} and location > used.name) from used where name is not null)
     select name from used where name is not null`
@@ -188,3 +189,7 @@ export const recordBackstop = async (
 /** When a backstop that could not be postponed destroys the machine, in ms; null if there is none such, or the machine is gone. */
 export const fixedBackstopAt = (attempt: AttemptRow | undefined): number | null =>
   attempt?.backstop === 'fixed' && attempt.outcome !== 'absent' ? attempt.backstop_at : null
+
+/** A create records its companions before its machine. An adopted box, and one of an older version, has no such record. */
+export const recordedKindsOf = (attempt: AttemptRow): string[] | undefined =>
+  attempt.requested === null || attempt.native_id === null ? undefined : companionsOf(attempt).map(({ kind }) => kind)

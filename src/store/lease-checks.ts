@@ -48,7 +48,10 @@ export const checkBy = async (tx: Tx, { project, name }: BackendRow, at: number)
     .execute()
 }
 
-export interface LeasedMachine extends Pick<AttemptRow, 'id' | 'members' | 'requested' | 'power' | 'discard' | 'listed_signs'> {
+export interface LeasedMachine extends Pick<
+  AttemptRow,
+  'id' | 'instance_id' | 'members' | 'requested' | 'power' | 'discard' | 'listed_signs'
+> {
   labels: string
   ref: string
   location: string
@@ -65,6 +68,7 @@ export const leasedMachines = ({ db }: Session, { project, name }: BackendRow, a
     .select(['instances.ref', 'attempts.location', 'attempts.immutable_id', 'instances.not_found_since'])
     .select([
       'attempts.id',
+      'attempts.instance_id',
       'attempts.members',
       'attempts.requested',
       'attempts.power',

@@ -5,6 +5,7 @@ import { leaseCondition, type ReportConditions } from './report-conditions.ts'
 import type { LeaseId } from '../model/ids.ts'
 import type { LeaseState } from '../model/wire/index.ts'
 import { systemActor } from '../model/removal/evidence.ts'
+import { isInState } from './removals.ts'
 import type { CreateRequestsTable, LeasesTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
@@ -37,10 +38,16 @@ export interface LeaseFilter {
   reuseKey?: string | undefined
   report?: ReportConditions
   search?: string | undefined
+  /** Only live leases, and ended ones that still have their box. */
+  withBox?: boolean | undefined
   /** Only older leases. */
   before?: Pick<LeaseRow, 'id' | 'created_at'> | undefined
   limit: number
 }
+
+const hasBox = sql<boolean>`id in (select id from leases where ${isLiveText}
+  union all select lease_id from instances where state = 'busy'
+  union all select lease_id from removals where ${isInState('open', 'gave-up')})`
 
 const filtered = (session: Session, filter: LeaseFilter) => {
   const report = filter.report === undefined ? null : leaseCondition(session.dialect, filter.report)
@@ -51,6 +58,7 @@ const filtered = (session: Session, filter: LeaseFilter) => {
     .selectFrom('leases')
     .$if(filter.project !== null, (query) => query.where('project', '=', filter.project as string))
     .$if(filter.states !== null, (query) => query.where('state', 'in', filter.states as LeaseState[]))
+    .$if(filter.withBox === true, (query) => query.where(hasBox))
     .$if(filter.provider !== null, (query) => query.where('provider', '=', filter.provider as string))
     .$if(filter.owner !== null, (query) => query.where('owner', '=', filter.owner as string))
     .$if(filter.reuseKey !== undefined, (query) => query.where('reuse_key', '=', filter.reuseKey as string))

@@ -9,7 +9,7 @@ import { acknowledgedOf, baselineOf, stoppedOf, type Baseline } from '../model/r
 import { blockedRecheckMs, exhaustedCheckMs, keptRecheckMs, pollDelayMs, removalKind } from '../model/removal/retry.ts'
 import type { RemovalState } from '../model/removal/state.ts'
 import type { ReviewStep } from '../model/removal/steps.ts'
-import { withoutUnreached, withSeen, withUnreached, type Acknowledged, type Seen } from '../model/removal/stopped.ts'
+import { withAccountUnread, withoutUnreached, withSeen, withUnreached, type Acknowledged, type Seen } from '../model/removal/stopped.ts'
 import { among, insertEach, updateEach } from './bulk.ts'
 import { unlocked, wakeRow } from './due.ts'
 import { openRemovalsOf, type RemovalRow } from './removals.ts'
@@ -270,6 +270,9 @@ export const markInOtherAccount = (
     stopped: JSON.stringify(withUnreached(stoppedOf(row), reached)),
     ...(row.state === 'gave-up' ? {} : { error: why }),
   })
+
+export const markAccountUnread = (tx: Tx, row: RemovalRow): Promise<void> =>
+  set(tx, row, { stopped: JSON.stringify(withAccountUnread(stoppedOf(row))) })
 
 export const markAccountReached = (tx: Tx, row: RemovalRow): Promise<RemovalRow> => {
   const rest = withoutUnreached(stoppedOf(row))

@@ -57,6 +57,18 @@ browserSuite('daily work in the dashboard', () => {
     expect(await fleet()).toMatchObject({ size: 3, state: 'running' })
   })
 
+  it('says that a held machine keeps running, and still lists its lease after the stop', async () => {
+    const { bench, pageOf, operator } = await start()
+    await bench.lease({ slug: 'wanted' })
+    const [{ id }] = (await bench.call('GET', '/v1/leases')).body.leases
+    await bench.call('POST', '/v1/holds', { targetType: 'lease', targetID: id, reason: 'debugging' })
+    const page = await pageOf(operator, 'leases')
+    await page.getByLabel('Select wanted').check()
+    await confirm(page, 'Stop 1 lease', (dialog) => dialog.getByText(/keeps running, blocked by hold.*debugging/).waitFor())
+    await page.getByText('still running').waitFor()
+    expect(await page.getByRole('link', { name: 'wanted' }).count()).toBe(1)
+  })
+
   it('stops the selected leases after one confirmation that names them, and a user only their own', async () => {
     const { bench, pageOf, operator, member } = await start()
     await bench.lease({ slug: 'anns' }, { token: member })

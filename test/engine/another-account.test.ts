@@ -144,7 +144,7 @@ eachStore('a backend whose credentials reach another account', (open) => {
     expect(await leaseWhen(w.engine, lease.id, () => true)).toMatchObject({ provisioningResourceMayExist: false })
   })
 
-  it('a lease without any create call also ends on time, and nothing is created in either account', async () => {
+  it('a lease without any create call fails at once, and nothing is created in either account', async () => {
     const w = await suite.world('off')
     await leaseOn(w.engine, long)
     // This process created a box in the original account a moment ago.
@@ -153,22 +153,20 @@ eachStore('a backend whose credentials reach another account', (open) => {
     const { lease } = await createLease(engine.context, ann, { backend: 'local', ttlSeconds: 60, idleTimeoutSeconds: 60 })
     await drain(w.engine)
     expect((await codes(w)).includes('scope-stranded'), 'it is told of').toBe(true)
-    await later(w, 'it has ended', async () => (await leaseWhen(engine, lease.id, () => true)).state === 'failed')
     expect(await leaseWhen(engine, lease.id, () => true)).toMatchObject({
-      failureCode: 'lease_expired',
+      failureCode: 'account_changed',
+      failureError: expect.stringMatching(/scripted:two.*--new-account/),
       provisioningResourceMayExist: false,
       cleanup: { state: 'gone' },
     })
     expect(w.provider.count('create')).toBe(1)
   })
 
-  it.each([
-    [{ kind: 'unknown', error: 'HTTP 403: forbidden' }, /403.*forbidden/],
-    [{ kind: 'known', scope: 'scripted:two', description: 'another' }, /scripted:two/],
-  ])('a lease whose account is unreachable (%j) names the cause while it waits and when it expires', async (scope, cause) => {
+  it('a lease whose account is unreadable names the cause while it waits and when it expires', async () => {
+    const cause = /403.*forbidden/
     const w = await suite.world('off')
     await leaseOn(w.engine, long)
-    w.provider.scope = async () => scope
+    w.provider.scope = async () => ({ kind: 'unknown', error: 'HTTP 403: forbidden' })
     const { lease } = await createLease(w.engine.context, ann, { backend: 'local', ttlSeconds: 60, idleTimeoutSeconds: 60 })
     await drain(w.engine)
     const view = () => leaseWhen(w.engine, lease.id, () => true)

@@ -73,6 +73,7 @@ const partlyRelease = [
   'test/leasing/endings.test.ts',
   'test/modes/{repair,rules,waking,work-day}.test.ts',
   'test/simulation/prune.test.ts',
+  'test/simulation/outside/worlds.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/{cli/boxes,conformance}/docker.test.ts',
   'test/providers/{cloud/user-data,docker/image,gcp/fidelity}.test.ts',

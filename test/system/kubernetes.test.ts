@@ -7,6 +7,7 @@ import { conforms } from '../providers/kubernetes/conformance.ts'
 import { endsTruthfullyInPod } from '../providers/kubernetes/endings.ts'
 import { deletesUnstartedPods, keepsClaims } from '../providers/kubernetes/keeping.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
+import { followsOutsideChanges } from '../providers/kubernetes/outside.ts'
 import { explainsTrouble } from '../providers/kubernetes/trouble.ts'
 import { buildDeadlineMs, imageArchives } from '../support/deploy/suite.ts'
 import { kubernetesSuite, startCluster } from '../support/kubernetes/cluster.ts'
@@ -43,6 +44,9 @@ kubernetesSuite('on a real cluster', () => {
   })
   describe.runIf(tier === 'release')('pods that wait or die', () => {
     explainsTrouble(() => cluster)
+  })
+  describe.runIf(tier === 'release')('changes outside Leasehold', () => {
+    followsOutsideChanges(() => cluster)
   })
   describe.runIf(tier === 'release')('Helm chart', () => {
     installsChart(() => cluster)

@@ -1,7 +1,7 @@
 /** The buttons that change something. Each says whether a machine will be deleted, and an operator's asks for a reason. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useId, useRef, useState } from 'preact/hooks'
-import type { FindingView, FreezeView, HoldView, LeaseView, PlanView } from '../../src/model/wire/index.ts'
+import type { FindingView, FreezeView, HoldView, LeaseView, PlanView, ExplanationView } from '../../src/model/wire/index.ts'
 import { discardRefusal } from '../../src/model/keeping/discard-refusal.ts'
 import type { KeepingView } from '../../src/model/wire/keeping.ts'
 import { at, call, viewerOwner, refresh, useData, viewer, type ApiError } from './api.ts'
@@ -122,6 +122,17 @@ export const returnsToFleet = ({ fleet, keep, endedAt }: LeaseView): boolean => 
 export const stopLease = async (lease: LeaseView): Promise<void> =>
   void (await call('POST', at`/leases/${lease.id}/release`, returnsToFleet(lease) ? {} : { delete: true }))
 
+const keepingBlocks: readonly string[] = ['hold', 'freeze', 'stop', 'sign']
+
+/** What stopping the lease will do to its machine. */
+export const StopOutcome = ({ lease }: { lease: LeaseView }): JSX.Element => {
+  const { data, error } = useData<{ explanation: ExplanationView }>(at`/explain/${lease.id}`, 'once')
+  const end = returnsToFleet(lease) ? 'wiped for its fleet or deleted' : 'deleted'
+  if (!data) return <>{error ? `${end}, unless it is held` : 'checking…'}</>
+  const block = data.explanation.heldBack.find(({ kind = '' }) => keepingBlocks.includes(kind))
+  return <>{block ? `keeps running, blocked by ${block.what}` : end}</>
+}
+
 export const Stop = ({ lease }: { lease: LeaseView }): JSX.Element => {
   const { slug, owner } = lease
   const returns = returnsToFleet(lease)
@@ -130,7 +141,11 @@ export const Stop = ({ lease }: { lease: LeaseView }): JSX.Element => {
       label={returns ? 'Stop, wipe the machine' : 'Stop, delete the machine'}
       role="operator"
       owner={owner}
-      field={false}
+      field={
+        <p>
+          {slug}: <StopOutcome lease={lease} />
+        </p>
+      }
       deletes
       effect={`The machine of ${slug} is ${returns ? 'wiped for its fleet or deleted' : 'deleted'}, and its data is lost. A hold or freeze delays this.`}
       send={() => stopLease(lease)}

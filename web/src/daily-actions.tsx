@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { largestFleet } from '../../src/model/fleet/index.ts'
 import type { BackendView, FleetView, LeaseView, SweepView } from '../../src/model/wire/index.ts'
-import { Action, returnsToFleet, stopLease } from './action.tsx'
+import { Action, stopLease, StopOutcome } from './action.tsx'
 import { at, call, refresh, withQuery, type ApiError } from './api.ts'
 import { ownerText } from './cost.tsx'
 import { count } from './format.ts'
@@ -90,7 +90,7 @@ export const StopMany = ({ leases, onStopped }: StopManyProps): JSX.Element => {
     <ul class="facts">
       {leases.map((lease) => (
         <li key={lease.id}>
-          {lease.slug} ({lease.id}) of {ownerText(lease)}: {returnsToFleet(lease) ? 'wiped for its fleet or deleted' : 'deleted'}
+          {lease.slug} ({lease.id}) of {ownerText(lease)}: <StopOutcome lease={lease} />
         </li>
       ))}
     </ul>

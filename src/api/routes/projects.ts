@@ -139,7 +139,8 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
       schema: {
         operationId: 'updateBackend',
         summary: "Change a backend's settings",
-        description: '`config` is merged into the stored settings, and null restores a default. The account must stay the same.',
+        description:
+          '`config` is merged into the stored settings, and null restores a default. The account must stay the same, unless `newAccount` moves the backend. A move fails with in_use while the backend has boxes or unfinished removals.',
         tags,
         params: byName,
         querystring: ofProject,
@@ -168,22 +169,26 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
       schema: {
         operationId: 'deleteBackend',
         summary: 'Drain and delete a backend',
-        description: 'A draining backend accepts no new leases. Fails with in_use while the backend has live leases.',
+        description:
+          'A backend with nothing open is deleted at once. Any other drains, and accepts no new leases. Fails with in_use while the backend has live leases.',
         tags,
         params: byName,
         querystring: ofProject,
         response: answers({
-          200: answer('The draining backend.', {
+          200: answer('The removed backend.', {
             backend: ref(Backend),
-            warnings: may(Type.Array(text(), { description: 'One if the backend is declared.' })),
+            draining: may(Type.Boolean({ description: 'False if its name is free.' })),
+            warnings: may(
+              Type.Array(text(), { description: 'Why it drains, what may remain in an unreachable account, and whether it is declared.' }),
+            ),
           }),
         }),
       },
     },
     async ({ actor, params, query }) => {
-      const backend = await deleteBackend(context, actor, params.name, query.project)
-      const warnings = declaredWarnings(context, 'backend', backend.project, backend.name)
-      return { backend, ...(warnings.length > 0 ? { warnings } : {}) }
+      const { warnings, draining, ...backend } = await deleteBackend(context, actor, params.name, query.project)
+      warnings.push(...declaredWarnings(context, 'backend', backend.project, backend.name))
+      return { backend, draining, ...(warnings.length > 0 ? { warnings } : {}) }
     },
   )
 }

@@ -68,9 +68,9 @@ export const removalRoutes = (app: Api, { context }: Wiring): void => {
     '/v1/removals/:id/close',
     word(closeBody, {
       operationId: 'closeRemoval',
-      summary: 'Close a removal that has exhausted its retries, is blocked or needs manual review',
+      summary: 'Close a removal that has exhausted its retries, is blocked, needs manual review or cannot reach its account',
       description:
-        'For approvers and admins. A removal started by a sweep can also be closed before its first provider call. Closing does not verify deletion. Remaining resources are deleted only if a sweep finds them as a complete group.',
+        'For approvers and admins. A removal started by a sweep can also be closed before its first provider call. In an unreachable account, the id may also name an instance that no lease uses. Closing does not verify deletion. Remaining resources are deleted only if a sweep finds them as a complete group.',
       answered: 'The closed removal and the resources it leaves behind.',
     }),
     async (request) => ({ removal: await closeRemoval(context, request.actor, request.params.id, request.body) }),

@@ -44,7 +44,7 @@ export const backendBody = closed({
   config: may(anythingOrNull()),
   isDefault: may(flagOrNull({ description: "Default: true for a project's first backend." })),
 })
-export const backendChangeBody = closed({ config: may(anythingOrNull()), isDefault: may(flagOrNull()) })
+export const backendChangeBody = closed({ config: may(anythingOrNull()), isDefault: may(flagOrNull()), newAccount: may(flagOrNull()) })
 export const fleetBody = closed({
   name: text(name),
   project: projectName(),

@@ -187,7 +187,18 @@ const ReceiptCall = Type.Object({
   ),
   intent: ref(ReceiptRecord),
   answer: objectOrNull(
-    { at: time(), kind: text(), detail: textOrNull(), requestID: textOrNull(), record: ref(ReceiptRecord) },
+    {
+      at: time(),
+      kind: text(),
+      detail: textOrNull(),
+      requestID: textOrNull(),
+      request: Type.Optional(
+        oneOf(['none', 'redundant'], {
+          description: 'The resource was already gone or being deleted, so no request was sent, or it changed nothing.',
+        }),
+      ),
+      record: ref(ReceiptRecord),
+    },
     'Null: unknown.',
   ),
 })
@@ -225,6 +236,9 @@ export const ReceiptRemoval = component(
     open: Type.Array(text(), { description: 'Facts that are still pending or were never recorded.' }),
     missing: Type.Array(text(), { description: 'Expected audit records that are missing.' }),
     absences: Type.Array(text(), { description: 'Members that are gone without a confirmed delete call, each with its cause if known.' }),
+    endedBefore: Type.Optional(
+      text({ description: "The provider's reason, if the box had ended before Leasehold requested any deletion." }),
+    ),
     volumesLeft: Type.Optional(
       Type.Array(text(), { description: 'For a Swarm removal: the volumes that it does not delete, each with the reason.' }),
     ),

@@ -60,6 +60,9 @@ export const Cleanup = closed({
     description:
       'The installation that owns it after a fork of this database, so that this one must not delete it. Null if this installation owns it.',
   }),
+  accountUnreachable: may(
+    Type.Literal(true, { description: 'At the last try, the account could not be read, or the backend reached another one.' }),
+  ),
   needsPerson: may(
     Type.Literal(true, {
       description:
@@ -327,6 +330,7 @@ export const leaseQuery = closed({
   ...common,
   ...reportFilters,
   reuse: may(text({ minLength: 1, description: 'Only the lease that has this reuse name for the caller.' })),
+  withBox: may(flag({ description: 'Only live leases, and ended ones whose box is retained, held or still being deleted.' })),
   mine: may(flag({ description: 'Only the leases that the caller owns.' })),
   search: may(text({ minLength: 1, maxLength: 100, description: 'Text that the id, slug or owner contains, in any case.' })),
   fields: may(

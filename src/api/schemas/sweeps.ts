@@ -1,6 +1,7 @@
 /** Sweeps and explanations: what is asked for, and what is answered. */
 import { Type, type Static } from 'typebox'
 import { findingCodes, type FindingCode } from '../../model/codes.ts'
+import { blockKinds } from '../../model/explain/forecast.ts'
 import type { ExplanationNodeView } from '../../model/wire/index.ts'
 import { Forecast } from './forecast.ts'
 import {
@@ -80,7 +81,7 @@ export const SweepCell = component(
 
 export const HeldBack = component(
   'HeldBack',
-  { what: text(), until: timeOrNull({ description: 'Null if the block does not expire.' }) },
+  { kind: Type.Optional(oneOf(blockKinds)), what: text(), until: timeOrNull({ description: 'Null if the block does not expire.' }) },
   'A condition that blocks an action; `until` null: it does not expire.',
 )
 

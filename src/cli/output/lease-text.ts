@@ -1,6 +1,6 @@
 import { hasEnded } from '../../client/leases.ts'
 import { formatDuration } from '../../lib/duration.ts'
-import { forgetAdvice } from '../../model/account.ts'
+import { forgetAdvice, lostAccountText } from '../../model/account.ts'
 import { backstopText } from '../../model/keeping/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
@@ -210,6 +210,12 @@ const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
   `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
   `Once that is lifted, ${direct ? `"leasehold stop ${id}"` : 'the coordinator'} deletes it; see ${whyCommand(id)}`
 
+/** A sentence to append if the removal cannot reach its account. */
+export const accountText = ({ cleanup }: LeaseView): string =>
+  cleanup.accountUnreachable ? `. ${lostAccountText(cleanup.removalID ?? '')}` : ''
+
 /** Without a coordinator, nothing retries once the command has ended. */
-export const directRetry = (lease: LeaseView): string =>
-  `Its claim is kept; retry with "leasehold stop ${lease.id}"${lease.provider === 'docker' && lease.cleanup.stuck ? `. ${forgetAdvice}` : ''}`
+export const directRetry = (lease: LeaseView): string => {
+  const orElse = lease.provider === 'docker' && lease.cleanup.stuck ? `. ${forgetAdvice}` : accountText(lease)
+  return `Its claim is kept; retry with "leasehold stop ${lease.id}"${orElse}`
+}

@@ -82,7 +82,7 @@ const callLines = (call: ReceiptCallView, number: number): string[] => {
       readText(call),
       answer === null
         ? 'no provider response was recorded'
-        : `${answer.at}  ${responseText(answer.kind)}${answer.detail === null ? '' : `: ${answer.detail}`}${id} ${sealText(answer.record)}`,
+        : `${answer.at}  ${responseText(answer)}${answer.detail === null ? '' : `: ${answer.detail}`}${id} ${sealText(answer.record)}`,
     ]),
   ]
 }
@@ -139,7 +139,11 @@ const results: Record<ReceiptRemovalView['verdict'], string> = {
 
 const partly = 'All resources are gone. Leasehold deleted some; for those under "Unconfirmed", no delete call is confirmed.'
 
-const resultText = ({ verdict, absences, calls, proofs, resources }: ReceiptRemovalView): string => {
+const resultText = ({ verdict, absences, calls, proofs, resources, endedBefore }: ReceiptRemovalView): string => {
+  if (verdict === 'already-absent' && (calls.length > 0 || endedBefore !== undefined))
+    return 'Ended outside Leasehold, which deleted nothing.'
+  if (verdict === 'deleted' && absences.length === 0 && endedBefore !== undefined)
+    return 'The box had already ended. Leasehold deleted its remains.'
   if (verdict === 'deleted' && absences.length > 0) return partly
   const gone = new Set(proofs.map(({ resource }) => resource.immutableID))
   const isPartial = calls.every(({ resource }) => gone.has(resource.immutableID)) && resources.some((one) => !gone.has(one.immutableID))
@@ -163,6 +167,7 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
   const resources = one.resources.map((resource) => `${resource.kind} ${resource.nativeID} in ${resource.location}${remark(resource)}`)
   return [
     ['Result:', `${resultText(one)}${one.goneAt === null || one.verdict === 'unknown' ? '' : ` Verified at ${one.goneAt}.`}`],
+    ...labelled('Ended:', one.endedBefore === undefined ? [] : [one.endedBefore]),
     ...labelled('Resources:', firstFew(resources)),
     ...labelled('Unconfirmed:', one.absences),
     ...labelled('Left:', one.volumesLeft ?? []),

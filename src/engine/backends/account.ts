@@ -2,14 +2,17 @@
  * Reports a backend whose credentials lead to a different account than the one its boxes are in. Every caller that reads the account
  * reports this, in every sweep mode: without sweeps, a removal, a create or a read is the first to notice.
  */
+import { counted } from '../../lib/counted.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import type { Provider, ScopeOutcome } from '../../providers/contract.ts'
+import { moveBackendCommand, otherAccount, removeBackendCommand } from '../../model/account.ts'
+import type { Provider, ScopeOutcome, Config } from '../../providers/contract.ts'
 import type { Session, Tx } from '../../store/store.ts'
-import { findBackend } from '../../store/backends.ts'
+import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { openAmong } from '../../store/findings.ts'
+import { throttled, WaitsForBudget } from '../budget/deferral.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
-import type { EngineContext } from '../context.ts'
+import { type EngineContext, isSkipped } from '../context.ts'
 
 export interface BackendKey {
   project: string
@@ -40,20 +43,28 @@ const openRefsElsewhere = ({ db }: Session, { project, backend }: BackendKey, re
 
 const targetOf = ({ project, backend }: BackendKey) => ({ type: 'backend', id: `${project}/${backend}`, name: backend })
 
+const exitCommand = (backend: BackendRow | undefined, reached: string): string => {
+  if (!backend || backend.scope === reached) return 'leasehold admin removals list --stuck'
+  return backend.deleted_at === null ? moveBackendCommand(backend) : removeBackendCommand(backend)
+}
+
 /** Opens or resolves the finding. It resolves only when the backend's own account is reached and no ref is open in another. */
 export const recordAccount = async (tx: Tx, of: BackendKey, reached: string): Promise<void> => {
-  const scope = (await findBackend(tx, of.project, of.backend))?.scope ?? null
+  const backend = await findBackend(tx, of.project, of.backend)
+  const scope = backend?.scope ?? null
   const openRefs = await openRefsElsewhere(tx, of, reached)
   const target = targetOf(of)
   if (openRefs.length === 0 && (scope === null || scope === reached)) return resolveAbout(tx, 'backend', [target.id], 'scope-stranded')
   const accounts = [...new Set(openRefs.length === 0 && scope !== null ? [scope] : openRefs.map((one) => one.scope))]
+  const open = openRefs.length === 0 ? '' : `, where ${counted(openRefs.length, 'box is', 'boxes are')} no longer checked or deleted`
+  const command = exitCommand(backend, reached)
   await reportFinding(tx, {
     code: 'scope-stranded',
     project: of.project,
     scope: accounts[0] ?? null,
     target,
-    message: `the credentials of backend ${of.backend} now point to ${reached}; ${openRefs.length} refs are still open in ${accounts.join(', ')}. Their resources are not checked or deleted until the credentials point to ${accounts.join(', ')} again`,
-    evidence: { reached, openRefs },
+    message: `the credentials of backend ${of.backend} now point to ${reached} instead of ${accounts.join(', ')}${open}. Restore access to that account. Only if it is gone for good, run "${command}"`,
+    evidence: { reached, openRefs, command },
     // Only a change of account counts as a change of the finding, not refs that end meanwhile.
     fingerprint: JSON.stringify({ reached, accounts }),
   })
@@ -81,11 +92,25 @@ export const reportAccount = async (
 export const scopeOf = (
   provider: Provider,
   config: Record<string, unknown>,
-  options: { isNewBackend?: true } = {},
+  options: { isNewBackend?: true; isFresh?: true } = {},
 ): Promise<ScopeOutcome> =>
   withDeadline(
     `reading the account through ${provider.name}`,
     provider.callDeadlineSeconds * 1000,
     new AbortController().signal,
     (signal) => provider.scope(config, { ...options, signal }),
-  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }))
+  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error), ...(error instanceof WaitsForBudget && { rate: throttled }) }))
+
+/**
+ * Why the backend does not reach this account now. Null if it does, if only the rate limit prevents the read, or if another replica serves
+ * the backend.
+ */
+export const whyOutOfReach = async (context: EngineContext, of: BackendKey, scope: string): Promise<string | null> => {
+  const backend = await context.store.read((session) => findBackend(session, of.project, of.backend))
+  if (!backend) return `backend ${of.backend} no longer exists`
+  const provider = context.providers.get(backend.provider)
+  if (!provider || isSkipped(context, of)) return null
+  const answer = await scopeOf(provider, JSON.parse(backend.config) as Config, { isFresh: true })
+  if (answer.kind === 'known') return answer.scope === scope ? null : otherAccount(answer.scope, scope)
+  return answer.rate?.throttled ? null : `could not read the account: ${errorText(answer.error)}`
+}

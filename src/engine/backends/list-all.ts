@@ -5,11 +5,11 @@ import type { Config, Coverage, ListedResource, Provider } from '../../providers
 
 /** @returns the wanted resources that still exist, and the first reason why some may be missing (null if none can be) */
 export const listAll = async (
-  { backend, provider, config }: { backend: string; provider: Provider; config: Config },
+  { backend, provider, config, ...only }: { backend: string; provider: Provider; config: Config; locations?: readonly string[] },
   deadlineMs: number,
   isWanted: (one: ListedResource) => boolean = () => true,
 ): Promise<{ seen: ListedResource[]; coverage: Coverage[]; incomplete: string | null }> => {
-  const locations = provider.locationsOf?.(config) ?? provider.locations
+  const locations = only.locations ?? provider.locationsOf?.(config) ?? provider.locations
   const gaps = new Map(
     locations.flatMap((location) => provider.kinds.map((kind): [string, string] => [`${kind} in ${location}`, 'not listed'])),
   )

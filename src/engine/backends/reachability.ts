@@ -21,6 +21,8 @@ export interface Unreached {
   reached: string | null
   /** The provider's failure code, if the account does not exist. */
   missing?: string | undefined
+  /** The provider's advice about the account that was reached instead. */
+  advice?: string | undefined
 }
 export interface BackendAccess extends BackendKey {
   provider: Provider
@@ -29,15 +31,20 @@ export interface BackendAccess extends BackendKey {
   backendMissing?: boolean
 }
 /**
- * @param as `now`: bypass the cache, for a decision that would be wrong in another account
+ * @param as `now`: bypass the cache, for a decision that would be wrong in another account. `fresh`: the provider's cache too
  * @returns null when the scope is reached
  */
-export type Reach = (access: BackendAccess, scope: string, signal: AbortSignal, as?: 'remembered' | 'now') => Promise<Unreached | null>
+export type Reach = (
+  access: BackendAccess,
+  scope: string,
+  signal: AbortSignal,
+  as?: 'remembered' | 'now' | 'fresh',
+) => Promise<Unreached | null>
 
 type Reached = ScopeOutcome & { kind: 'known' }
 
 const elsewhere = ({ scope: reached, advice }: Reached, scope: string): Unreached | null =>
-  reached === scope ? null : { why: otherAccount(reached, scope) + (advice ? `: ${advice}` : ''), reached }
+  reached === scope ? null : { why: otherAccount(reached, scope) + (advice ? `: ${advice}` : ''), reached, advice }
 
 export const createReach = (
   context: Pick<EngineContext, 'store' | 'log'>,
@@ -61,7 +68,7 @@ export const createReach = (
   }
   return async (access, scope, signal, as = 'remembered') => {
     const { provider, config } = access
-    const key = `${provider.name} ${JSON.stringify(config)}`
+    const key = `${provider.name} ${scope} ${JSON.stringify(config)}`
     const remembered = known.get(key)
     if (as === 'remembered' && remembered && remembered.until > steadyNow()) {
       if (access.backendMissing !== true) await report(access, remembered.scope, scope)
@@ -71,7 +78,7 @@ export const createReach = (
       `reading the account of ${provider.name}`,
       provider.callDeadlineSeconds * 1000,
       signal,
-      (inner) => provider.scope(config, contextOf(inner)),
+      (inner) => provider.scope(config, { ...contextOf(inner), ...(as === 'fresh' && { isFresh: true }) }),
     ).catch((error: unknown) => {
       rethrowIfDeferred(error)
       return { kind: 'unknown', error: errorText(error) } as const

@@ -166,6 +166,10 @@ const lookAt = async (look: Look): Promise<Looked> => {
   if (power !== attempt.power) await context.store.write((tx) => updateAttempt(tx, attempt.id, { power }))
   if (removal && hasStopped(removal.facts.removal)) await context.store.write((tx) => reopenReview(tx, removal.row))
 
+  if (found?.ended !== undefined) {
+    await context.store.write((tx) => recordUnmoved(tx, look, { name: machine.nativeId, at: null, retried: false }))
+    return { nextAt: now + keptLookMs, unmoved: null }
+  }
   const deadline = recordedDeadline(provider, look)
   const earliest = Math.min(deadline ?? Infinity, found?.backstopAt ?? Infinity)
   if (!postponesBackstop(signs, { ...keeping, isUnderReview: removal !== undefined && isUnderReview(removal.facts.removal) })) {

@@ -1,5 +1,5 @@
 /** Thrown when a step exceeds its account's rate budget. The step is deferred, which counts as neither a failure nor a try. */
-import { waitText } from '../../model/budget.ts'
+import { waitText, type RateReport } from '../../model/budget.ts'
 
 export class WaitsForBudget extends Error {
   readonly code = 'waits_for_budget'
@@ -22,3 +22,6 @@ export const undefinedUnlessDeferred = (error: unknown): undefined => {
   rethrowIfDeferred(error)
   return undefined
 }
+
+/** The rate report of a call that the budget deferred. */
+export const throttled: RateReport = { throttled: true, retryAfterMs: null, limit: null, remaining: null, resetMs: null }

@@ -34,6 +34,7 @@ export const ensureBackend = async (runtime: DirectRuntime, provider: string): P
   } catch (error) {
     // Another command was faster.
     if (!(error instanceof LeaseholdError) || error.code !== 'already_exists') throw error
+    if ((await backendsOf(runtime, provider)).length === 0) throw error
     return []
   }
 }
@@ -66,6 +67,8 @@ export const followEngine = async ({ context, actor }: DirectRuntime, input: Cre
 }
 
 export type DirectPlace = Pick<BackendRow, 'name' | 'provider' | 'config'> & {
+  /** Missing if the provider has no backend yet. */
+  scope?: BackendRow['scope']
   /** Why the default configuration could not be completed. `config` is then empty, and may point at the wrong location. */
   problem?: string
 }

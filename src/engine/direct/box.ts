@@ -59,6 +59,7 @@ export const outOfReach = async (
 
 const observe = async (runtime: DirectRuntime, record: LeaseRecord, isForHolder: boolean): Promise<BoxRead> => {
   const { lease, instance, attempt, config } = record
+  if (!record.hasBackend) return { kind: 'unreadable', why: `backend ${lease.backend} was removed` }
   const provider = providerOf(runtime.context, lease.provider)
   const identity = attempt.outcome === 'open' ? null : identityOf(attempt)
   const unreached = provider.isEngine && identity !== null ? null : await outOfReach(runtime, record)

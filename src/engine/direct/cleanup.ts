@@ -92,6 +92,7 @@ const classify = async (
   known: Pick<CleanupFacts, 'claim' | 'nowMs' | 'stay'>,
 ): Promise<CleanupVerdict & Partial<CleanupRow>> => {
   if (isGone(record)) return verdictOf('gone')
+  if (record.isAccountLeft && removalOf(record) === 'closed') return verdictOf('account_left')
   const listed = run.listings.flatMap(({ boxes }) => boxes.filter((box) => isOf(box, record)))
   const own = run.listings.find(({ backend }) => backend === record.lease.backend)
   const observed = await readBox(run.runtime, record)
@@ -170,6 +171,10 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   if (run.mode === 'report') return withIgnoredWait(verdict, due?.isBeingDeleted === false ? stayFor('automatic', due.stays, now) : null)
   try {
     if (claim && verdict.reason === 'engine_reset') return await forget(runtime, file, claim, verdict)
+    if (claim && verdict.reason === 'account_left') {
+      file.remove(claim)
+      return verdict
+    }
     await order(runtime, record, claim, verdict, now)
     const waitMs = typeof run.waitMs === 'number' ? run.waitMs : run.waitMs(record.lease.provider)
     const after = await finish(runtime, file, claim, waitMs)

@@ -105,10 +105,11 @@ const provision = async (
     const waits = waitNotes({}, autoCleanup, { wakes: isWakeable(reserved.lease) })
     const notes = keepsFiles(reserved.lease) ? ({ autoCleanup: 'true', ...waits } as const) : {}
     claim ??= file.write(null, withNotes(claimFor(runtime, reserved, 'provisioning', await store.now()), notes))
-    // A coordinator would wait for the account to become reachable; a command fails at once.
+    // A coordinator would wait for the account to become readable; a command fails at once.
     const wasChecked = earlier === null && providerOf(runtime.context, reserved.lease.provider).isEngine
     const unreached = wasChecked ? null : await outOfReach(runtime, reserved)
-    if (unreached !== null) throw new Error(unreached.why)
+    const isRejectedNext = unreached?.kind === 'other_account' && reserved.attempt.called_at === null
+    if (unreached !== null && !isRejectedNext) throw new Error(unreached.why)
     const record = await untilProvisioned(runtime, reserved, signal)
     // A box that is still booting may be replaced, and the claim would then disagree with the database.
     if (record.lease.state === 'active') claim = file.write(claim, { ...claim, ...recordedOf(record) })

@@ -6,7 +6,7 @@ import type { DoctorCheck } from '../../model/wire/index.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerNamed } from '../admin/backends/backends.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
-import { checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/health/doctor.ts'
+import { checkAccount, checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/health/doctor.ts'
 import { expiredBoxes, isClaimedElsewhere } from './auto-cleanup.ts'
 import { placesOf, type DirectPlace } from './backends.ts'
 import { cleanupDirect } from './cleanup.ts'
@@ -36,7 +36,8 @@ const checkBackend = async ({ context }: DirectRuntime, place: DirectPlace): Pro
           remedy: 'correct the credentials or the settings of the backend, then run doctor again',
         }
   const checks = await checkProvider(context, [{ ...place, project: defaultProject }])
-  return [credentials, ...checks.filter((check) => !repeats(check, credentials))]
+  const changed = account.kind === 'known' ? await checkAccount(context, { ...place, project: defaultProject }) : []
+  return [credentials, ...changed, ...checks.filter((check) => !repeats(check, credentials))]
 }
 
 /**
@@ -55,7 +56,9 @@ export const doctorDirect = async (runtime: DirectRuntime, provider: string | un
     const installation = await checkInstallation(session, actor)
     // Nothing retries a direct removal in the background.
     const removals = (await checkRemovals(session, null)).map((check) =>
-      check.level === 'ok' ? check : Object.assign(check, { remedy: `fix the cause, then run ${retry}` }),
+      check.level === 'ok'
+        ? check
+        : Object.assign(check, { remedy: `fix the cause, then run ${retry}; "leasehold admin removals list" shows each next step` }),
     )
     return [...removals, await checkFreezes(session, actor, installation.level !== 'error'), installation]
   })

@@ -47,13 +47,15 @@ const outlookOf = async (
     labels: { ...claim.labels, ...movingLabels({ ...facts, state: notesOf(claim).boxState === 'running' ? 'running' : 'ready' }) },
     guard: provider.backstop === 'none' ? null : { kind: 'armed' },
   }
-  const { blocks = [], stays = [], backstop } = recorded
+  const { blocks = [], stays = [], backstop, headline, machine, remaining = [] } = recorded
+  // Nothing is assumed about a box whose whole account may be gone.
+  const isAssumed = read.kind === 'unreadable' && !(backstop === undefined && blocks.some(({ kind }) => kind === 'account'))
   const due = await dueFactsOf(runtime, { ...record, claim })
   const use = await useOf(runtime, lease.id, lockWaitMs)
   const outlook = directOutlook({
     claim,
     removal: removalOf(record),
-    sight: read.kind === 'unreadable' ? assumed : read,
+    sight: isAssumed ? assumed : read,
     isKept: isKeptOnRecord(facts),
     nowMs: now,
     backstop: provider.backstop,
@@ -70,10 +72,12 @@ const outlookOf = async (
     autoCleanupAt: automaticAt(due),
     graceMs,
   })
-  const unread = read.kind === 'unreadable' ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []
+  const unread = isAssumed ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []
   // Only the records say how to end a removal that a sign or a review has blocked.
-  const { next } = record.removals.length > 0 && blocks.some(({ kind }) => kind === 'sign' || kind === 'review') ? recorded : outlook
-  return withNotes({ ...outlook, blocks, stays, next }, ...unread)
+  const { next } =
+    record.removals.length > 0 && blocks.some(({ kind }) => kind === 'sign' || kind === 'review' || kind === 'account') ? recorded : outlook
+  const end = machine ?? (read.kind === 'absent' ? ({ state: 'gone', reason: null } as const) : undefined)
+  return withNotes({ ...outlook, blocks, stays, next, headline, machine: end, remaining }, ...unread)
 }
 
 /** @param graceMs of automatic cleanup; null if that is off */
@@ -82,7 +86,7 @@ export const explainDirect = async (runtime: DirectRuntime, key: string, graceMs
   const { explained, ref, now } = await explainSubject(context, runtime.actor, key, new AbortController().signal, {})
   const record = await findRecord(runtime, (await leaseOfRef(runtime, ref)) ?? '')
   const { outlook } = explained
-  if (record === null || isGone(record) || outlook === undefined || outlook.standing === 'saved')
+  if (record === null || isGone(record) || outlook === undefined || outlook.standing === 'saved' || outlook.standing === 'unmanaged')
     return explanationView(key, explained, now)
   const heldBack = explained.heldBack.filter(({ kind }) => kind !== undefined && kind !== 'mode')
   const hasExpired = explained.reason === 'tracked.bound' && record.lease.keep === 0 && record.lease.expires_at <= now

@@ -27,6 +27,10 @@ export interface LeaseRecord {
   /** Unfinished removals, including those of earlier attempts. */
   removals: RemovalRow[]
   config: Record<string, unknown>
+  /** False once the backend is removed, even if one of another provider has its name. */
+  hasBackend: boolean
+  /** The backend was removed, or has moved to another account. */
+  isAccountLeft: boolean
 }
 
 export const findRecord = ({ context }: DirectRuntime, leaseID: string): Promise<LeaseRecord | null> =>
@@ -39,7 +43,10 @@ export const findRecord = ({ context }: DirectRuntime, leaseID: string): Promise
     if (!instance || !attempt) return null
     const removals = (await rowsIn(session, 'removals', 'instance_id', [instance.id])).filter((row) => !isOverRemoval(row.state))
     const backend = await findBackend(session, lease.project, lease.backend)
-    return { lease, instance, attempt, attempts, removals, config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown> }
+    const hasBackend = backend?.provider === lease.provider
+    const config = JSON.parse(hasBackend ? backend.config : '{}') as Record<string, unknown>
+    const isAccountLeft = !hasBackend || backend.scope !== attempt.scope
+    return { lease, instance, attempt, attempts, removals, config, hasBackend, isAccountLeft }
   })
 
 /** The lease that this database issued the ref for; null: none. */

@@ -1,9 +1,10 @@
 /** Explains a removal by asking its state machine what it would do now. What only a read can show comes from the last pass. */
 import { iso } from '../../lib/iso-time.ts'
-import { restoreCredentialsText } from '../../model/account.ts'
+import { closeCommand } from '../../model/account.ts'
 import { waitText } from '../../model/budget.ts'
 import { withBlocks, type Blocker, type Cause, type Outlook } from '../../model/explain/forecast.ts'
 import { advice, enableDeleteMode, step, stopStep, type Step } from '../../model/explain/next-step.ts'
+import { lostAccountStep } from '../../model/explain/outside-changes.ts'
 import { afterQuarantine, modeBlocks, reportOnlySteps } from '../../model/explain/sweep-outlook.ts'
 import { acceptedForMs } from '../../model/removal/after-call.ts'
 import { remedyText } from '../../model/keeping/report.ts'
@@ -96,10 +97,10 @@ const inReview = (scene: Scene, row: RemovalRow, removal: Removal, why: string):
   }
 }
 
-const unreachable = (scene: Scene, why: string, next: string): Answer => ({
+const unreachable = (scene: Scene, why: string, next: Step): Answer => ({
   text: 'The account of the resource cannot be reached.',
   heldBack: [{ what: `account problem: ${why}`, until: null }],
-  outlook: waitingFor(scene, { kind: 'account', what: why, until: null }, [advice(next), checkAccount]),
+  outlook: waitingFor(scene, { kind: 'account', what: why, until: null }, [next, checkAccount]),
 })
 
 const failing = (scene: Scene, row: RemovalRow, removal: Removal, at: number): Answer => {
@@ -217,7 +218,7 @@ const answerOf = (scene: Scene, work: RemovalWork, facts: Facts): Answer => {
   const [row, { removal }, blocks] = [work.removal, facts, scene.blocksOn(work.target)]
   if (removal.phase === 'exhausted') return exhausted(scene, row, removal, blocks)
   if (work.backendMissing)
-    return unreachable(scene, `backend ${row.backend} no longer exists`, 'Add the backend again, or delete the resource manually.')
+    return unreachable(scene, `backend ${row.backend} no longer exists`, advice('Add the backend again, or delete the resource manually.'))
   const reached = stoppedOf(row)?.unreached
   const next = nextStep({ ...facts, reads: { account: reached === undefined ? null : { why: errorOf(row), reached } } })
   const underBlocks = (answer: Answer): Answer => ({
@@ -228,25 +229,31 @@ const answerOf = (scene: Scene, work: RemovalWork, facts: Facts): Answer => {
   if (next.kind === 'none' || next.kind === 'review')
     return underBlocks(inReview(scene, row, removal, next.kind === 'review' ? next.why : errorOf(row)))
   if (next.kind === 'wait' && next.reason === 'blocked') return blocked(scene, row, facts, blocks)
-  if (next.kind === 'wait' && next.reason === 'other-account')
-    return underBlocks(unreachable(scene, next.why, `To continue, ${restoreCredentialsText(row.scope)}.`))
+  if (removal.wasOutOfReach) return underBlocks(unreachable(scene, errorOf(row), lostAccountStep(closeCommand(row.id))))
   if (next.kind === 'wait' && next.reason === 'no-provider')
-    return underBlocks(unreachable(scene, missingProvider(row.provider), 'Run a coordinator that has the provider.'))
+    return underBlocks(unreachable(scene, missingProvider(row.provider), advice('Run a coordinator that has the provider.')))
   return continuing(scene, row, removal)
 }
 
-const closed = (scene: Scene, { removal: row, config }: RemovalWork, { removal }: Facts): Answer => {
-  const how = manualSteps(remainingOf(row, removal.attempt.machine), scene.provider, config)
+const closed = (scene: Scene, { removal: row, config, isAccountLeft }: RemovalWork, { removal }: Facts): Answer => {
+  const how = manualSteps(remainingOf(row, removal.attempt.machine), isAccountLeft ? undefined : scene.provider, config)
+  const unswept: Outlook = {
+    standing: 'unmanaged',
+    notes: [`Backend ${row.backend} has left account ${row.scope}, and no longer sweeps it.`],
+    next: [advice(`If that account still exists, delete ${how || `the resources with ref ${row.ref}`} manually.`)],
+  }
   return {
     verdict: 'ended',
     reason: null,
     text: `${row.closed_by ?? 'An unknown user'} closed the removal without verifying deletion: ${row.closed_reason ?? 'no reason recorded'}.`,
     heldBack: [],
-    outlook: {
-      causes: [afterQuarantine(scene, 'found-orphaned')],
-      notes: ['Deletion will not be retried. Sweeps delete only a complete group; delete any other remaining resources manually.'],
-      next: [...(how === '' ? [] : [advice(`To delete them now: ${how}`)]), inspect(row)],
-    },
+    outlook: isAccountLeft
+      ? unswept
+      : {
+          causes: [afterQuarantine(scene, 'found-orphaned')],
+          notes: ['Deletion will not be retried. Sweeps delete only a complete group; delete any other remaining resources manually.'],
+          next: [...(how === '' ? [] : [advice(`To delete them now: ${how}`)]), inspect(row)],
+        },
   }
 }
 
@@ -257,7 +264,7 @@ const withRemaining = (outlook: Outlook, row: RemovalRow, { removal, provider }:
   // A machine that is only missing may still exist.
   if (removal.missing.some((one) => isMissing(one, machine))) return outlook
   const others = remainingOf(row, null).filter((member) => !isSameMember(member, machine))
-  return { remaining: others.map(memberText), ...outlook }
+  return { remaining: others.map(memberText), machine: { state: 'gone', reason: null }, ...outlook }
 }
 
 export const concludeRemoval = (scene: Scene, row: RemovalRow): Conclusion => {
@@ -270,7 +277,9 @@ export const concludeRemoval = (scene: Scene, row: RemovalRow): Conclusion => {
   const facts = factsOf(scene.context, work)
   const answer = facts.removal.phase === 'finished' ? closed(scene, work, facts) : answerOf(scene, work, facts)
   const conclusion = { verdict: 'inFlight', reason: 'inFlight.removal-open', ...answer }
-  if (remainingMachine(facts) === null) return { ...conclusion, outlook: withRemaining(answer.outlook, row, facts) }
+  if (row.state === 'closed' && work.isAccountLeft) return conclusion
+  const hasEnded = facts.removal.kind !== 'orphan' && work.attempt.machine_ended_at !== null
+  if (remainingMachine(facts) === null || hasEnded) return { ...conclusion, outlook: withRemaining(answer.outlook, row, facts) }
   const isKept = facts.removal.refusal === 'protected' && work.attempt.kept_since !== null
   return withBackstopOf(scene, conclusion, { attempt: work.attempt, isPostponed: isKept || isUnderReview(facts.removal) })
 }

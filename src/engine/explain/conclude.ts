@@ -1,5 +1,6 @@
 /** Explains an instance, its lease or one of its attempts from their stored state, without a sweep's verdict. */
 import { iso } from '../../lib/iso-time.ts'
+import { closeCommand } from '../../model/account.ts'
 import { stuckAt } from '../../model/sweep/evidence.ts'
 import { withBlocks, withNotes, type Cause, type Outlook } from '../../model/explain/forecast.ts'
 import { advice, holdStep, noAction, step, stopStep } from '../../model/explain/next-step.ts'
@@ -200,7 +201,11 @@ const concludePending = (scene: Scene): Conclusion => {
       next:
         owner.lease && isLive(owner.lease.state)
           ? [step(`status ${owner.lease.id} --wait`, 'wait until it is ready'), step(`stop ${owner.lease.id}`, 'cancel and delete it')]
-          : [],
+          : [
+              advice(
+                `No action is needed while its account can be read. If the account is gone for good, run "${closeCommand(owner.ledger.owner_id)}".`,
+              ),
+            ],
     },
   }
 }

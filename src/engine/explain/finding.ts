@@ -7,6 +7,8 @@ import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
 import { counted } from '../../lib/counted.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { findingCodes, needsManualReview, type FindingCode } from '../../model/codes.ts'
+import { lostAccountStep } from '../../model/explain/outside-changes.ts'
+import { keepsRestarting, restartsText, type Restarts } from '../../model/sweep/restarts.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -40,6 +42,7 @@ const meanings: Record<FindingCode, { verdict: string; next: readonly Step[] }> 
   },
   'kept-overdue': { verdict: 'held', next: [advice('Lift the hold, freeze or sign that keeps the box.')] },
   'backstop-due': { verdict: 'held', next: [advice('Copy any data that you need, unless the backstop is postponed in time.')] },
+  'backstop-lost': { verdict: 'tracked', next: [advice('Restore the backstop, or keep a coordinator running until the lease ends.')] },
   orphan: { verdict: 'orphan', next: [advice('To keep the resource, add a hold or a keep label.')] },
   undeclared: {
     verdict: 'orphan',
@@ -168,7 +171,9 @@ const explanationOf = (
 })
 
 const outlookOf = (row: FindingRow, next: readonly Step[], now: number): Outlook | undefined => {
-  const { plan } = JSON.parse(row.evidence) as { plan?: unknown }
+  const { plan, command } = JSON.parse(row.evidence) as { plan?: unknown; command?: string }
+  if (row.code === 'scope-stranded' && command !== undefined)
+    return { standing: 'no-effect', next: [lostAccountStep(command), checkAccount] }
   if (row.code === 'plan-waiting' && typeof plan === 'string') return approvalOutlook(plan, now)
   if (row.code === 'contradiction') return outlooks.contradiction
   if (row.code === 'not-seen') return { causes: [{ condition: 'machine-missing', dueAt: now }], next }
@@ -177,6 +182,13 @@ const outlookOf = (row: FindingRow, next: readonly Step[], now: number): Outlook
 
 /** No sweep deletes an orphan whose ownership tags were changed. */
 const retaggedOutlook = ({ message }: FindingRow): Outlook => withNotes(outlooks.contradiction, `Cause: ${message}.`)
+
+const withRestarts = (outlook: Outlook | undefined, restarts: Restarts | undefined): Outlook | undefined => {
+  if (!outlook || !keepsRestarting(restarts)) return outlook
+  const fix = advice('Exclude the resource from the tool that changes it, or delete it at the provider.')
+  const next = outlook.next.map((one) => (one.holds ? { ...one, text: 'or keep the resource' } : one))
+  return { ...outlook, headline: restartsText(restarts), next: [fix, ...next] }
+}
 
 const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly Blocker[], now: number): Explained => {
   const { verdict, next } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', next: [step('findings', 'review the finding')] }
@@ -212,7 +224,13 @@ const withRemoval = (explained: Explained, row: FindingRow, scene: Scene | undef
 }
 
 export const explainFinding = async (session: Session, context: EngineContext, row: FindingRow, now: number): Promise<Explained> => {
-  const evidence = JSON.parse(row.evidence) as { ref?: string; removal?: string; instance?: string; isRetagged?: boolean }
+  const evidence = JSON.parse(row.evidence) as {
+    ref?: string
+    removal?: string
+    instance?: string
+    isRetagged?: boolean
+    restarts?: Restarts
+  }
   const ref = row.ref ?? ((evidence.removal ?? evidence.instance) === undefined ? undefined : evidence.ref)
   const owner = ref === undefined ? undefined : await loadOwner(session, ref, now)
   const mine = owner?.project === row.project ? owner : undefined
@@ -259,7 +277,8 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     why: `${verdictTree.why}${kept}`,
     children: [...verdictTree.children, ...around],
   }
-  const outlook = evidence.isRetagged && verdict.kind === 'orphan' ? retaggedOutlook(row) : explained.outlook
+  const outlook =
+    evidence.isRetagged && verdict.kind === 'orphan' ? retaggedOutlook(row) : withRestarts(explained.outlook, evidence.restarts)
   const answer = explanationOf(row, { ...explained, tree, outlook, verdict: verdict.kind, reason: verdict.reason })
   const hasMachine = scene && (isOwn || verdict.kind === 'inFlight') && members.some(({ kind }) => kind === scene.provider?.ownerKind)
   const isKept = attempt?.backstop === 'moved' && verdict.kind === 'protected' && verdict.reason !== 'protected.hold'

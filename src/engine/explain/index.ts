@@ -66,7 +66,7 @@ export const explanationView = (key: string, explained: Explained, now: number):
     ...(forecast ? { forecast } : {}),
     ...(files ? { files } : {}),
     tree: nodeView({ ...tree, children: [...tree.children, ...answerNodes(forecast?.summary ?? [], next, now)] }),
-    heldBack: explained.heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) })),
+    heldBack: explained.heldBack.map(({ what, until, kind }) => ({ what, until: isoOrNull(until), ...(kind && { kind }) })),
     change: changeText(next),
   }
 }
@@ -216,7 +216,7 @@ const explainCompanion = async (
   const owned: OfOwner = { kind: 'owner', type: 'resource', ref: lookup.ref, subject: `resource ${key}` }
   const recorded = await context.store.read((session) => explainOwner(session, context, owned, now))
   if (!recorded || !visible(actor, recorded)) throw notFound(key, '')
-  const tracked = await withSigns(context, recorded, { ref: lookup.ref, attemptId: null, nativeId: nativeIdIn(key) }, signal)
+  const tracked = await withSigns(context, recorded, { ref: lookup.ref, attemptId: null, nativeId: lookup.nativeId }, signal)
   // This is a companion. The attempt's own resource would have been found in the database.
   const attached = { verdict: 'tracked', reason: 'tracked.attached', text: verdictReasons['tracked.attached'].text }
   const tree = conclusionNode(attached, now, [lookup.seen, ...tracked.tree.children])

@@ -6,7 +6,7 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { explain, type ExplanationNode } from '../../model/explain/index.ts'
 import { withNotes, type Outlook } from '../../model/explain/forecast.ts'
-import { step } from '../../model/explain/next-step.ts'
+import { advice, step } from '../../model/explain/next-step.ts'
 import { outlooks, undecided } from '../../model/explain/sweep-outlook.ts'
 import { cellsNot } from '../../model/sweep/inventory.ts'
 import { isVerifiedManaged } from '../../model/sweep/verdict-case.ts'
@@ -35,7 +35,7 @@ export type LiveRead =
   /** `ref`: the ref in its tags, if any. `token`: the immutable attempt token of a resource without a ref. */
   | { kind: 'judged'; explained: Explained; ref: string | null; token?: string | null }
   /** An active instance is bound to the resource, or to the one that it is attached to. */
-  | { kind: 'tracked'; ref: string; seen: ExplanationNode }
+  | { kind: 'tracked'; ref: string; nativeId: string; seen: ExplanationNode }
   /** `why` is shown to the caller. */
   | { kind: 'unknown'; why: string; hasFailed?: boolean }
 
@@ -124,7 +124,8 @@ export const exactRead = async (
   scope: ScopeId,
   signal: AbortSignal,
 ): Promise<FoundResource | null> => {
-  if (work.provider.readUnlisted) return work.provider.readUnlisted(key.nativeId, work.config, { signal })
+  const named = (await work.provider.readUnlisted?.(key.nativeId, work.config, { signal }, key.location)) ?? null
+  if (named !== null || work.provider.isEngine) return named
   for (const kind of work.provider.kinds) {
     const resource = { scope, location: key.location, kind, nativeId: key.nativeId, immutableId: key.nativeId, facts: {} }
     const read = await work.provider.read(resource, work.config, { signal })
@@ -181,6 +182,23 @@ const explainUnlisted = (
   }
 }
 
+const explainShared = (work: SweepWork, { resource }: FoundResource, key: string, now: number): Explained => {
+  const base = {
+    verdict: 'foreign',
+    reason: null,
+    text: `Shared: Leasehold created this ${resource.kind} for all boxes, so it stays when they end.`,
+  }
+  return {
+    ...base,
+    tree: conclusionNode(base, now, [placeNode(work, now)]),
+    heldBack: [],
+    outlook: { standing: 'unmanaged', next: [advice('No action is needed. Once no box uses it, you can delete it at the provider.')] },
+    type: 'resource',
+    project: work.backend.project,
+    subject: `resource ${key}`,
+  }
+}
+
 const readThrough = async (context: EngineContext, actor: Actor, given: SweepWork, key: Key, signal: AbortSignal): Promise<LiveRead> => {
   const name = resourceKey(key.provider, key.location, key.nativeId)
   const found: ListedResource[] = []
@@ -218,7 +236,12 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
     const { kind, nativeId, location } = seen.resource
     const attached = seen.attachedTo.length === 0 ? '' : `, attached to ${seen.attachedTo.join(', ')}`
     const fact = `${kind} ${nativeId} (${seen.name}) in ${location}: ${seen.providerState}${attached}, ref ${seen.tags.ref}`
-    return { kind: 'tracked', ref: seen.tags.ref, seen: node('listing', listing.startedAt, fact, [placeNode(work, listing.endedAt)]) }
+    return {
+      kind: 'tracked',
+      ref: seen.tags.ref,
+      nativeId,
+      seen: node('listing', listing.startedAt, fact, [placeNode(work, listing.endedAt)]),
+    }
   }
   const contradiction = listing.contradictions.find((one) => one.location === key.location && one.nativeId === key.nativeId)
   if (contradiction)
@@ -226,6 +249,9 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   const [gap] = cellsNot(inventory, 'complete').map(({ state }) => state)
   const failure = gap?.kind === 'denied' ? `permission ${gap.permission} is missing` : gap?.kind === 'partial' ? gap.why : null
   const unlisted = await exactRead(work, key, account.scope, signal)
+  if (unlisted?.isShared) return { kind: 'judged', explained: explainShared(work, unlisted, name, now), ref: null }
+  if (unlisted !== null && !work.provider.isEngine && unlisted.resource.nativeId !== key.nativeId)
+    return readThrough(context, actor, given, { ...key, nativeId: unlisted.resource.nativeId }, signal)
   // A resource with a ref may belong to another project.
   if (unlisted !== null && (unlisted.tags.ref === null || actor.project === null))
     return {

@@ -46,15 +46,15 @@ const plainOutlooks = async (context: EngineContext, rows: readonly MachineRow[]
   const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
   const leased = rows.filter(({ kind }) => kind === 'lease')
   const outlooks = new Map<string, Outlook>()
-  const unseen = await context.store.read(({ db }) =>
-    db.selectFrom('findings').select('target_id').where('state', '=', 'open').where('code', '=', 'not-seen').execute(),
+  const reported = await context.store.read(({ db }) =>
+    db.selectFrom('findings').select('target_id').where('state', '=', 'open').where('code', 'in', ['not-seen', 'backstop-lost']).execute(),
   )
-  const unseenIds = new Set(unseen.map((row) => row.target_id))
+  const reportedIds = new Set(reported.map((row) => row.target_id))
   const troubled = new Map<string, boolean>()
   for (const machine of await loadMachines(context, leased, now)) {
     const { attempt, instance, lease, provider, target } = machine
     if (!lease || !isLive(lease.state) || instance?.state !== 'busy' || instance.not_found_since !== null) continue
-    if (blockedBy(target, holds, frozenScopes) !== null || unseenIds.has(instance.id)) continue
+    if (blockedBy(target, holds, frozenScopes) !== null || reportedIds.has(instance.id)) continue
     const account = `${attempt.project}/${attempt.backend} ${attempt.scope}`
     if (!troubled.has(account))
       troubled.set(account, await context.store.read((session) => hasAccountProblem(session, provider.name, attempt, now)))

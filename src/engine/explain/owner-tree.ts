@@ -65,6 +65,7 @@ const attemptNode = (attempt: AttemptRow, bound: boolean): ExplanationNode =>
 
 interface AuditBody {
   kind?: string
+  request?: string
   identity?: { nativeId?: string }
   absent?: { nativeId?: string }
   proof?: string
@@ -85,7 +86,7 @@ const auditNode = (record: AuditRecord): ExplanationNode => {
   const fact =
     record.kind === 'intent'
       ? `Recorded intent to delete ${body.identity?.nativeId ?? 'the resource'}`
-      : `${responseText(body.kind ?? 'unreadable')}${detail === undefined ? '' : `: ${detail}`}`
+      : `${responseText(body)}${detail === undefined ? '' : `: ${detail}`}`
   return node('audit', record.at, fact)
 }
 

@@ -159,7 +159,9 @@ export const backstopOf = (
   now: number,
 ): Omit<Backstop, 'isPostponed'> | undefined => {
   const { attempt, instance } = records
-  if (!provider || !attempt || attempt.backstop === 'off' || attempt.power === 'stopped') return undefined
+  if (!provider || !attempt || attempt.backstop === 'off' || (attempt.machine_ended_at !== null && attempt.outcome === 'bound'))
+    return undefined
+  if (attempt.power === 'stopped' && !provider.backstopEndsStopped) return undefined
   // A postponement sets the deadline that the create did not.
   if (attempt.backstop !== 'moved' && lacksBackstop(attempt)) return undefined
   const isPooled = instance?.fleet != null && provider.backstop !== 'none'
@@ -202,6 +204,7 @@ export const withBackstopOf = <C extends Pick<Conclusion, 'outlook'>>(
   conclusion: C,
   { attempt, isPostponed, seenAt = 0, orphan }: BackstopOptions,
 ): C => {
+  if (owner.findings.some(({ code }) => code === 'backstop-lost')) return conclusion
   const backstop = backstopOf(provider, { ...owner, attempt }, now)
   if (!backstop || !conclusion.outlook || seenAt > backstop.at + firesWithinMs) return conclusion
   return { ...conclusion, outlook: { ...conclusion.outlook, backstop: { ...backstop, isPostponed, holdTarget: orphan } } }

@@ -1,15 +1,19 @@
 /** Reads a box that is in use, kept or due for deletion from its provider, for its explanation. */
 import { redact } from '../../lib/redact.ts'
-import type { Blocker } from '../../model/explain/forecast.ts'
+import { closeCommand, removeBackendCommand } from '../../model/account.ts'
+import type { Blocker, MachineEnd } from '../../model/explain/forecast.ts'
 import { needsFreshRead, withFreshRead, type FreshRead, type RecordedBox } from '../../model/explain/fresh-read.ts'
 import { advice, step, type Step } from '../../model/explain/next-step.ts'
+import { withOutsideChanges } from '../../model/explain/outside-changes.ts'
 import type { WaiverPlan } from '../../model/removal/group-ownership.ts'
 import { named } from '../../model/removal/identity.ts'
+import { whyOutOfReach } from '../backends/account.ts'
 import type { EngineContext } from '../context.ts'
-import type { Watched } from '../groups/watched.ts'
+import { type Watched, isInUse } from '../groups/watched.ts'
 import { checkOwnership, manualRemedy, mayWaive } from '../groups/ownership.ts'
 import { readKeeping, readPartly, type Keeping } from '../keeping/read.ts'
 import { findGroup } from '../groups/subject.ts'
+import { readMachine } from '../leases/check-machine.ts'
 import type { Explained } from './types.ts'
 
 const readMs = 10_000
@@ -36,6 +40,22 @@ const conflictsOf = async (context: EngineContext, group: Watched, keeping: Keep
     }))
 }
 
+/** A not-found may be a stale read, so for a box in use it is left to the lease's check, which needs two. */
+const machineEndOf = async (
+  context: EngineContext,
+  group: Watched,
+  { members }: Keeping,
+  signal: AbortSignal,
+): Promise<MachineEnd | undefined> => {
+  const { machine, attempt, provider } = group
+  const found = members.find(({ resource }) => resource.immutableId === machine?.immutableId)
+  if (found?.ended !== undefined) return { state: 'ended', reason: redact(found.ended) }
+  if (found || machine === null) return undefined
+  const { read, reason } = await readMachine(group, machine, signal)
+  const isVisible = (await context.store.now()) > attempt.opened_at + provider.visibilitySeconds * 1000
+  return read === 'terminated' || (read === 'not-found' && isVisible && group.removal) ? { state: 'gone', reason } : undefined
+}
+
 const readGroup = async (context: EngineContext, group: Watched, signal: AbortSignal): Promise<FreshRead> => {
   const removal = group.removal?.facts.removal
   // A removal that no sweep ordered ignores the doubts about an orphan, even if a sweep has reported its machine.
@@ -44,11 +64,24 @@ const readGroup = async (context: EngineContext, group: Watched, signal: AbortSi
   const inTime = AbortSignal.any([signal, AbortSignal.timeout(readMs)])
   try {
     const read = await readKeeping(context, subject, inTime)
-    if ('error' in read) return { ...read, keeping: await readPartly(context, subject, inTime) }
-    return { keeping: read, conflicts: await conflictsOf(context, group, read) }
+    const keeping = 'error' in read ? await readPartly(context, subject, inTime) : read
+    const isAccountInDoubt = keeping.members.every(({ resource }) => resource.scope !== group.attempt.scope) && !inTime.aborted
+    const outOfReach = isAccountInDoubt ? await whyOutOfReach(context, group.attempt, group.attempt.scope) : null
+    if (outOfReach !== null) return { error: outOfReach, outOfReach }
+    const machineEnd = await machineEndOf(context, group, keeping, inTime)
+    if ('error' in read) return { ...read, keeping, machineEnd }
+    return { keeping, machineEnd, conflicts: await conflictsOf(context, group, read) }
   } catch {
     return { error: 'its rate limit is used up' }
   }
+}
+
+const exitCommandOf = (group: Watched): string => {
+  const { removal, lease, instance, attempt } = group
+  if (removal) return closeCommand(removal.row.id)
+  if (lease && isInUse(group)) return `leasehold stop ${lease.id}`
+  if (instance && instance.state !== 'terminated') return closeCommand(instance.id)
+  return removeBackendCommand({ project: attempt.project, name: attempt.backend })
 }
 
 export interface GroupKey {
@@ -78,11 +111,15 @@ export const withSigns = async (context: EngineContext, explained: Explained, ke
     plannedIds: removal?.kind === 'orphan' && removal.phase !== 'exhausted' ? removal.planned.map(({ nativeId }) => nativeId) : undefined,
     visibleAt: attempt.opened_at + provider.visibilitySeconds * 1000,
     canRearm: provider.rearm !== undefined,
+    backstopEndsStopped: provider.backstopEndsStopped === true,
+    backstopCascades: provider.exec !== true,
+    exitCommand: exitCommandOf(group),
     hasFixedLabels: provider.hasFixedLabels === true,
     expectsKeepLabel: context.direct === true || lease?.keep === 1,
   }
   if (!needsFreshRead(outlook, box)) return explained
   const read = await readGroup(context, group, signal)
   const now = await context.store.now()
-  return { ...explained, ...withFreshRead({ tree, heldBack, outlook }, { ...box, ...read, now }) }
+  const facts = { ...box, ...read, now }
+  return { ...explained, ...withOutsideChanges(withFreshRead({ tree, heldBack, outlook }, facts), facts) }
 }

@@ -76,6 +76,7 @@ export const verifyBox = async (
         const bound = { resource, ref: attempt.ref, installation: installation.installation_id, attemptToken: attempt.token }
         const verdict = preflight(bound, found, found.existence === 'exists')
         if (verdict.kind === 'contradiction') return verdict
+        if (found.ended !== undefined) return { kind: 'ended', why: found.ended }
         if (found.existence !== 'exists') return { kind: 'ended', why: `it is ${found.providerState}` }
         const why = await keyring.signatureProblem(found, attempt.mac_key)
         return why === null ? { kind: 'ours', found } : { kind: 'contradiction', why }

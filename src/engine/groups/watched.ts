@@ -33,7 +33,7 @@ const machineOf = (attempt: AttemptRow, facts: Facts | undefined): ResourceIdent
   return attempt.outcome === 'absent' || attempt.machine_ended_at !== null ? null : identityOf(attempt)
 }
 
-/** Leaves out the attempts whose backend was deleted, or whose provider this coordinator lacks. */
+/** Leaves out the attempts whose backend was deleted or has left their account, or whose provider this coordinator lacks. */
 export const loadWatched = (context: EngineContext, attempts: readonly AttemptRow[], now: number): Promise<Watched[]> =>
   context.store.read(async (session) => {
     const instanceIds = attempts.map((attempt) => attempt.instance_id)
@@ -43,12 +43,14 @@ export const loadWatched = (context: EngineContext, attempts: readonly AttemptRo
     const attemptIds = attempts.map(({ id }) => id)
     const removalIds = (await unfinishedRemovalsOf(session, attemptIds)).map(({ id }) => id)
     const works = new Map((await readRemovals(session, removalIds, now)).map((work) => [work?.attempt.id, work]))
-    const backends = await session.db.selectFrom('backends').select(['project', 'name', 'provider', 'config']).execute()
+    const backends = await session.db.selectFrom('backends').select(['project', 'name', 'provider', 'scope', 'config']).execute()
     return attempts.flatMap((attempt): Watched[] => {
       const backend = backends.find(({ project, name }) => project === attempt.project && name === attempt.backend)
       const provider: Provider | undefined = context.providers.get(backend?.provider ?? '')
       if (!backend || !provider) return []
       const instance = instances.get(attempt.instance_id)
+      const isOver = attempt.outcome === 'abandoned' || attempt.outcome === 'absent'
+      if (isOver && backend.scope !== null && backend.scope !== attempt.scope) return []
       const work = works.get(attempt.id)
       const removal = work && { row: work.removal, facts: factsOf(context, work) }
       const machine = machineOf(attempt, removal?.facts)

@@ -7,7 +7,7 @@ import { scratchLabelOf } from '../../model/keeping/scratch.ts'
 import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { isSameMember, resourceKey, uniqueMembers } from '../../model/removal/identity.ts'
 import type { CallContext, Config, FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { companionsOf, identityOf, keepingRecordOf, recordedMembers, type AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, identityOf, keepingRecordOf, recordedMembers, type AttemptRow, recordedKindsOf } from '../../store/attempts.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { leaseById } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
@@ -75,17 +75,31 @@ export const keepingOf = async ({ store }: EngineContext, subject: KeepingSubjec
   })
 }
 
+class ReadError extends Error {
+  /** The missing permission, if that is the cause. */
+  readonly denied: string | undefined
+
+  constructor(message: string, denied: string | undefined) {
+    super(message)
+    this.denied = denied
+  }
+}
+
 /** @throws if any read fails */
 const readMembers = async (subject: KeepingSubject, call: CallContext): Promise<FoundResource[]> => {
   const { attempt, provider, config } = subject
   const known = knownOf(subject)
   if (provider.inspect === undefined) {
     const reads = await Promise.all(known.map((one) => provider.read(one, config, call)))
-    for (const read of reads) if (read.kind === 'unknown') throw new Error(read.error)
+    for (const read of reads) if (read.kind === 'unknown') throw new ReadError(read.error, read.denied)
     return reads.flatMap((read) => (read.kind === 'present' ? [read.found] : []))
   }
-  const group = await provider.inspect({ ref: attempt.ref, location: attempt.location, attemptToken: attempt.token, known }, config, call)
-  if (group.kind === 'incomplete') throw new Error(group.why)
+  const group = await provider.inspect(
+    { ref: attempt.ref, location: attempt.location, attemptToken: attempt.token, known, recordedKinds: recordedKindsOf(attempt) },
+    config,
+    call,
+  )
+  if (group.kind === 'incomplete') throw new ReadError(group.why, group.denied)
   const isRecorded = ({ resource }: FoundResource): boolean => known.some((one) => isSameMember(one, resource))
   return withoutCopies(group.members, { ownerKind: provider.ownerKind, companions: recordedMembers(attempt), isRecorded })
 }
@@ -114,7 +128,7 @@ export const readKeeping = async (
   context: EngineContext,
   subject: KeepingSubject,
   signal: AbortSignal,
-): Promise<Keeping | { error: string }> => {
+): Promise<Keeping | { error: string; denied?: string | undefined }> => {
   try {
     const read = await inTime(subject, signal, async (call) => {
       const members = await readMembers(subject, call)
@@ -123,7 +137,7 @@ export const readKeeping = async (
     return { ...(await keepingOf(context, subject, read.members)), ...read }
   } catch (error) {
     rethrowIfDeferred(error)
-    return { error: errorText(error) }
+    return { error: errorText(error), denied: error instanceof ReadError ? error.denied : undefined }
   }
 }
 

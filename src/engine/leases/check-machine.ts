@@ -1,4 +1,4 @@
-/** Reads leased and retained machines by id, and fails the leases whose machine is gone. */
+/** Reads leased and retained machines by id, and fails the leases whose machine is gone or has ended for good. */
 import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
@@ -14,7 +14,7 @@ import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { readLeftovers } from './leftovers.ts'
-import { applyLost } from './lost.ts'
+import { applyEnded, applyLost } from './lost.ts'
 
 const concurrentReads = 8
 
@@ -37,6 +37,7 @@ export const readMachine = async (
     // A machine that its provider is reclaiming does not come back.
     if (answer.kind === 'present' && answer.found.existence === 'going' && answer.found.endReason !== undefined)
       return { read: 'terminated', reason: redact(answer.found.endReason) }
+    if (answer.kind === 'present' && answer.found.ended !== undefined) return { read: 'ended', reason: redact(answer.found.ended) }
     if (answer.kind !== 'absent') return { read: answer.kind === 'present' ? 'present' : 'unknown', reason: null }
     const account = await callProvider((call) => provider.scope(config, call))
     if (account.kind !== 'known' || account.scope !== identity.scope) return { read: 'unknown', reason: null }
@@ -83,7 +84,12 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
       )
       return true
     }
-    const since = decision === 'present' ? null : (instance.not_found_since ?? tx.now)
+    // The remains of a retained box stay until its lease is stopped, and those of a direct box are left to its claim.
+    if (decision === 'ended' && lease.state === 'active' && !context.direct) {
+      await applyEnded(tx, { lease, instance, attempt, reason })
+      return true
+    }
+    const since = decision === 'suspect' ? (instance.not_found_since ?? tx.now) : null
     await tx.db.updateTable('instances').set({ not_found_since: since }).where('id', '=', instance.id).execute()
     if (since !== null) await checkBy(tx, backend, since + confirmAfterMs(visibilitySeconds))
     return false

@@ -2,7 +2,6 @@
  * The periodic check of active leases, independent of sweeps. One listing per location clears most machines; only those that it does not show are
  * read by id. A listing therefore never fails a lease, and a failed one only costs more reads.
  */
-import type { ReadMember } from '../../model/keeping/member.ts'
 import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -16,13 +15,14 @@ import { createReach } from '../backends/reachability.ts'
 import { checkMachines, type Checked } from './check-machine.ts'
 import { maySignify, reportForbiddenSigns } from './forbidden-signs.ts'
 import { noticeListedSigns, signFields } from './listed-signs.ts'
+import { reportLostBackstops, type ListedMachine } from './lost-backstops.ts'
 
 const pageSize = 1_000
 const listingDeadlineMs = 600_000
 const concurrentBackends = 8
 
 /**
- * The machines listed in one location, by immutable id. The listing is abandoned once the machines are covered.
+ * The listed machines of one location that have not ended, by immutable id. The listing is abandoned once the machines are covered.
  * @param marked receives the refs of those that may have a sign of the keep rule
  */
 const listMachines = async (
@@ -30,13 +30,14 @@ const listMachines = async (
   location: string,
   marked: string[],
   signal: AbortSignal,
-): Promise<Map<string, ReadMember>> => {
-  const listed = new Map<string, ReadMember>()
+): Promise<Map<string, ListedMachine>> => {
+  const listed = new Map<string, ListedMachine>()
   await withDeadline('listing machines', listingDeadlineMs, signal, async (inner) => {
     for await (const item of provider.list?.([location], config, { signal: inner, skipsDependents: true }) ?? []) {
       if (item.type === 'coverage' && item.coverage.kind === provider.ownerKind) return
       if (item.type !== 'page' || item.kind !== provider.ownerKind) continue
-      for (const one of item.resources) if (one.existence !== 'gone') listed.set(one.resource.immutableId, signFields(one))
+      const usable = item.resources.filter(({ existence, ended }) => existence !== 'gone' && ended === undefined)
+      for (const one of usable) listed.set(one.resource.immutableId, { ...signFields(one), backstopLost: one.backstopLost })
       marked.push(...item.resources.filter(maySignify).flatMap(({ tags }) => tags.ref ?? []))
     }
   }).catch(rethrowIfDeferred)
@@ -45,13 +46,13 @@ const listMachines = async (
 
 /** Machines that were not found before come first. The others start at a random place, so that a tight rate budget starves none. */
 const machinesToRead = async (context: EngineContext, checked: Checked, marked: string[], signal: AbortSignal): Promise<string[]> => {
-  const listings = new Map<string, Map<string, ReadMember>>()
+  const listings = new Map<string, Map<string, ListedMachine>>()
   const suspects: string[] = []
   const unlisted: string[] = []
   for (let after: string | undefined = ''; after !== undefined; await giveWay()) {
     const from: string = after
     const page: LeasedMachine[] = await context.store.read((session) => leasedMachines(session, checked.backend, from, pageSize))
-    const shown = new Map<LeasedMachine, ReadMember>()
+    const shown = new Map<LeasedMachine, ListedMachine>()
     for (const row of page) {
       const { ref, location, immutable_id: id, not_found_since: since } = row
       const listed = listings.get(location) ?? (await listMachines(checked, location, marked, signal))
@@ -62,6 +63,7 @@ const machinesToRead = async (context: EngineContext, checked: Checked, marked: 
       else if (!machine) unlisted.push(ref)
     }
     await noticeListedSigns(context, checked, shown)
+    await reportLostBackstops(context, checked, shown)
     after = page[pageSize - 1]?.ref
   }
   const start = Math.floor(Math.random() * unlisted.length)

@@ -59,6 +59,7 @@ export interface ListInput extends ReportFilter {
   search?: string
   /** Only the caller's own leases. */
   mine?: boolean
+  withBox?: boolean
   /** Only the lease that has this reuse name for the caller. */
   reuse?: string
   before?: string
@@ -79,6 +80,7 @@ const filterOf = async (context: EngineContext, session: Session, actor: Actor, 
     project: await requireKnown(context, session, actor, input),
     before: input.before === undefined ? undefined : await resolveLease(session, actor, input.before, now),
     search: input.search,
+    withBox: input.withBox,
   }
 }
 
@@ -190,7 +192,7 @@ export const accessTo = async (
   if (!attempt || !identity || !(isLive(lease.state) || retained))
     throw new LeaseholdError(
       'lease_not_ready',
-      `${lease.id} is ${lease.state} and has no box to connect to: ${lease.state === 'provisioning' ? 'wait until it is active' : `create a new lease or, if its box is kept, run "leasehold stop ${lease.id} --retain"`}`,
+      `${lease.id} is ${lease.state}${lease.failure_error === null ? '' : ` (${lease.failure_error})`} and has no box to connect to: ${lease.state === 'provisioning' ? 'wait until it is active' : `create a new lease or, if its box is kept, run "leasehold stop ${lease.id} --retain"`}`,
     )
   const known = storedAccess(attempt)
   const expiring = known?.kind === 'exec' && Date.parse(known.expiresAt ?? '') < now + renewEarlyMs

@@ -1,4 +1,4 @@
-/** Records that a machine is gone although Leasehold did not delete it, and fails its lease. */
+/** Records that a machine is gone or has ended although Leasehold did not delete it, and fails its lease. */
 import { isLive } from '../../model/lease/index.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { absenceCause } from '../../model/removal/missing-member.ts'
@@ -11,7 +11,7 @@ import { closeOwners } from '../../store/ledger.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { endMachine } from '../keeping/machine-gone.ts'
-import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
+import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout, type Target } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Leftovers } from './leftovers.ts'
 
@@ -51,6 +51,47 @@ const terminate = async (tx: Tx, { instance, attempt }: Lost): Promise<void> => 
   await closeOwners(tx, [instance.ref])
 }
 
+const targetsOf = ({ lease, instance }: Lost): Target[] => [...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)]
+
+const failLiveLease = async (tx: Tx, lost: Lost, error: string): Promise<void> => {
+  const { lease } = lost
+  if (lease === null || !isLive(lease.state)) return
+  const code = 'resource_missing'
+  await tx.db
+    .updateTable('leases')
+    .set({ state: 'failed', failure_code: code, failure_error: error, ended_at: tx.now, updated_at: tx.now, due_at: null })
+    .where('id', '=', lease.id)
+    .execute()
+  await appendEvents(tx, [event(tx, 'lease.failed', { code, error }, { project: lease.project, targets: targetsOf(lost) })])
+}
+
+const reportMissing = async (tx: Tx, lost: Lost, message: string, evidence: object = {}): Promise<void> => {
+  const { instance, attempt } = lost
+  await resolveAbout(tx, 'instance', [instance.id], 'not-seen')
+  await resolveAbout(tx, 'instance', [instance.id], 'backstop-lost')
+  await reportFinding(tx, {
+    code: 'missing',
+    project: instance.project,
+    scope: attempt.scope,
+    target: { type: 'resource', id: resourceKey(instance.provider, attempt.location, attempt.native_id ?? ''), name: instance.name },
+    alsoTargets: targetsOf(lost),
+    message,
+    evidence: { ref: instance.ref, instance: instance.id, lease: instance.lease_id, ...evidence },
+    // Without a backend, so that no later listing resolves it.
+    sweep: { ...unswept, ref: instance.ref, attempt_id: attempt.id },
+  })
+}
+
+/** The box still exists, so an ordinary removal deletes it, under the keep rule. The caller holds the locks of the lease and the instance. */
+export const applyEnded = async (tx: Tx, ended: Lost): Promise<void> => {
+  const { lease, instance, attempt, reason } = ended
+  const message = `${attempt.kind} ${attempt.native_id} has ended and cannot run again: ${reason}`
+  await failLiveLease(tx, ended, message)
+  await updateAttempt(tx, attempt.id, { backstop: 'off' })
+  await openRemovals(tx, [{ instance, lease, attempt, cause: 'box-ended', vanished: { reason } }])
+  await reportMissing(tx, ended, message)
+}
+
 /**
  * The caller holds the locks of the lease and the instance.
  * @param forSweeps null orders a removal of the leftovers, as for any ended lease; its finding resolves when they are gone. A retained box
@@ -61,37 +102,10 @@ export const applyLost = async (tx: Tx, lost: Lost, forSweeps: LeftoversForSweep
   const toSweeps = lease?.release_deletes === 0 ? null : forSweeps
   const cause = absenceCause({ providerReason: reason, unanswered: false, ttlFiredAt: null })
   const message = `${attempt.kind} ${attempt.native_id} is gone, and Leasehold did not delete it: ${cause}`
-  const targets = [...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)]
-  const fails = lease !== null && isLive(lease.state)
-  if (fails)
-    await tx.db
-      .updateTable('leases')
-      .set({
-        state: 'failed',
-        failure_code: 'resource_missing',
-        failure_error: message,
-        ended_at: tx.now,
-        updated_at: tx.now,
-        due_at: null,
-      })
-      .where('id', '=', lease.id)
-      .execute()
-  if (fails)
-    await appendEvents(tx, [event(tx, 'lease.failed', { code: 'resource_missing', error: message }, { project: lease.project, targets })])
+  await failLiveLease(tx, lost, message)
   await endMachine(tx, attempt, lost.endedAt ?? tx.now)
   if (toSweeps === null) await openRemovals(tx, [{ instance, lease, attempt, cause: 'vanished', vanished: { reason } }])
   else await terminate(tx, lost)
-  await resolveAbout(tx, 'instance', [instance.id], 'not-seen')
   const left = toSweeps === null || 'unknown' in toSweeps.left ? {} : { left: toSweeps.left.tagged, untagged: toSweeps.left.untagged }
-  await reportFinding(tx, {
-    code: 'missing',
-    project: instance.project,
-    scope: attempt.scope,
-    target: { type: 'resource', id: resourceKey(instance.provider, attempt.location, attempt.native_id ?? ''), name: instance.name },
-    alsoTargets: targets,
-    message: toSweeps === null ? message : message + leftoversText(toSweeps),
-    evidence: { ref: instance.ref, instance: instance.id, lease: instance.lease_id, ...left },
-    // Without a backend, so that no later listing resolves it.
-    sweep: { ...unswept, ref: instance.ref, attempt_id: attempt.id },
-  })
+  await reportMissing(tx, lost, toSweeps === null ? message : message + leftoversText(toSweeps), left)
 }

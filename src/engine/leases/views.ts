@@ -1,7 +1,7 @@
 /** API views of leases and instances. */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
-import { failingOf, goneOf, isInOtherAccount, refusalOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
+import { failingOf, goneOf, isOutOfReach, refusalOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
 import { noBackstopText } from '../../model/keeping/backstop.ts'
 import { abandonedByForkText, isAbandonedByFork } from '../../model/installation/stop.ts'
 import { keepsFailing } from '../../model/removal/retry.ts'
@@ -88,7 +88,7 @@ const cleanupOf = (
       startedAt: isoOrNull(removal.started_at),
       claimExpiresAt: isoOrNull(removal.lock_until),
       goneAt: isoOrNull(removal.gone_at),
-      stuck: keepsFailing(failingOf(removal)) || isInOtherAccount(removal),
+      stuck: keepsFailing(failingOf(removal)) || isOutOfReach(removal),
       heldBy: removal.held_by,
       closedBy: removal.closed_by,
       mayBeLeft: mayBeLeft(
@@ -98,6 +98,7 @@ const cleanupOf = (
       foundAgain: [],
       leftTo: null,
       ...(refusalOf(removal) === null ? {} : { needsPerson: true }),
+      ...(isOutOfReach(removal) && { accountUnreachable: true }),
     }
   if (lease.returned_at !== null) return { ...noCleanup, state: 'returned' }
   if (lease.state === 'released' && instance?.lease_id === lease.id && instance.wiping_since !== null)

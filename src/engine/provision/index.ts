@@ -9,8 +9,8 @@ import { mayRepeat, nextStep, type NextStep } from '../../model/provision/index.
 import type { CreateOutcome, CreateRequest, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { recordMembers, type AttemptRow } from '../../store/attempts.ts'
 import { isKnownDead } from '../../store/replicas.ts'
-import type { OperationClass, RateReport } from '../../model/budget.ts'
-import { WaitsForBudget } from '../budget/deferral.ts'
+import type { OperationClass } from '../../model/budget.ts'
+import { throttled, WaitsForBudget } from '../budget/deferral.ts'
 import { admit } from '../budget/admit.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { attemptFacts } from '../facts.ts'
@@ -18,6 +18,7 @@ import { requestToRecord } from '../keeping/requested.ts'
 import { isLockValid, type RowLock, type PipelineSpec } from '../pipeline/index.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { createReach, type Reach, type Unreached } from '../backends/reachability.ts'
+import { accountRejection } from './account.ts'
 import { applyOutOfReach, closeUncalled, failCreate, openNextAttempt } from './end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './call.ts'
 import { applyContradiction, applyFound, applyNotFound, applyUnclear, closesAttempt, retryAfter, type LookupStart } from './lookup.ts'
@@ -30,8 +31,6 @@ import { bootRead, pollBoot } from './boot.ts'
 import { choosePlacement, needsHost, rejectedPlacements } from './placement.ts'
 import { prepareBox, showReason } from './prepare.ts'
 import { requestOf } from './request.ts'
-
-const throttled: RateReport = { throttled: true, retryAfterMs: null, limit: null, remaining: null, resetMs: null }
 
 const callCreate = async (
   context: EngineContext,
@@ -116,6 +115,7 @@ export const provisionPipeline = (
   const reached = async (lock: RowLock, work: ProvisionWork, provider: Provider, as?: Parameters<Reach>[3]): Promise<Unreached | null> => {
     const { instance, attempt, config } = work
     if (!attempt) return null
+    if (!work.hasBackend) return { why: `backend ${instance.backend} was removed`, reached: null, missing: 'backend_removed' }
     return reach({ project: instance.project, backend: instance.backend, provider, config }, attempt.scope, lock.signal, as)
   }
 
@@ -213,11 +213,11 @@ export const provisionPipeline = (
     const unreached = upkeep || operation !== undefined ? await reached(lock, work, provider, as) : null
     if (unreached !== null) {
       context.log.debug({ instance: work.instance.id, why: unreached.why }, 'the account of an instance is unreachable')
-      const { why, missing } = unreached
+      const { why } = unreached
       const isNew = !upkeep && step.kind === 'call' && attempt?.called_at === null
       await store.write(async (tx) => {
-        if (isNew && missing !== undefined)
-          return applyRejected(tx, lock, work, provider, { kind: 'rejected', code: missing, message: why })
+        const rejection = isNew ? await accountRejection(tx, context, attempt, unreached) : null
+        if (rejection !== null) return applyRejected(tx, lock, work, provider, rejection)
         if (isNew) await showReason(tx, work, redact(`retrying, because ${why}`))
         return applyOutOfReach(tx, lock, work, why)
       })

@@ -27,6 +27,7 @@ export interface ProvisionWork {
   /** The newest one. */
   attempt: AttemptRow | undefined
   config: Record<string, unknown>
+  hasBackend: boolean
   wanted: Wanted
 }
 
@@ -64,13 +65,15 @@ export const wantedBy = (lease: LeaseRow | null, fleet: Pick<FleetRow, 'deleted_
 const assemble = async (session: Session, instance: InstanceRow, lease: LeaseRow | null, now: number): Promise<ProvisionWork> => {
   const fleet = (await fleetOf(session, instance)) ?? null
   const attempts = await attemptsOf(session, [instance.id])
+  const backend = await findBackend(session, instance.project, instance.backend)
   return {
     instance,
     lease,
     fleet,
     attempts,
     attempt: attempts.at(-1),
-    config: JSON.parse((await findBackend(session, instance.project, instance.backend))?.config ?? '{}') as Record<string, unknown>,
+    config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown>,
+    hasBackend: backend !== undefined,
     wanted: instance.host_zone === null ? wantedBy(lease, fleet, now) : { kind: 'wanted', replayable: true },
   }
 }

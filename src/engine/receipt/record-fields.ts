@@ -44,3 +44,21 @@ export const evidenceOf = (
     .filter((record) => record.at >= (removal.continued_at ?? removal.begun_at ?? removal.opened_at))
     .map(evidenceIn)
     .find((one) => one !== null) ?? (removal.evidence === null ? null : (JSON.parse(removal.evidence) as RemovalEvidence))
+
+/** Why the box had ended before the removal's first call. A later call may see the effect of that one. */
+export const endReasonOf = ({
+  removal,
+  records,
+  evidence,
+}: {
+  removal: Pick<RemovalRow, 'cause'>
+  records: readonly AuditRecord[]
+  evidence: RemovalEvidence | null
+}): string | null => {
+  if (removal.cause === 'box-ended') return evidence?.vanished?.reason ?? null
+  const intent = records.find(({ kind }) => kind === 'intent')
+  const outcome = intent && records.find((record) => record.intent_id === intent.id)
+  const read = intent ? inner(bodyOf(intent), 'read') : {}
+  const answer = outcome ? bodyOf(outcome) : {}
+  return textIn(read, 'ended') ?? (answer['request'] === undefined ? null : textIn(answer, 'why'))
+}

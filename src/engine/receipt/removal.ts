@@ -2,6 +2,7 @@
 import { counted } from '../../lib/counted.ts'
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { redact } from '../../lib/redact.ts'
+import { ownCalls } from '../../model/removal/credit.ts'
 import { unknownCause } from '../../model/removal/missing-member.ts'
 import { removalStateTexts } from '../../model/removal/state.ts'
 import { proofTexts } from '../../model/sweep/ownership.ts'
@@ -25,7 +26,7 @@ import type { RemovalCause } from '../remove/request.ts'
 import { baselineOf, boundMembers, goneOf, namesIn } from '../../model/removal/record.ts'
 import { keyOf, membersOf } from './resolve.ts'
 import { missingRecords } from './missing-records.ts'
-import { detailOf, evidenceIn, inner, numberIn, resourceIn, textIn } from './record-fields.ts'
+import { detailOf, evidenceIn, inner, numberIn, resourceIn, textIn, endReasonOf } from './record-fields.ts'
 import type { Chained } from './verify-chain.ts'
 
 export interface ReceiptInput {
@@ -48,6 +49,8 @@ const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
   'create-interrupted': 'creation was interrupted, and the client could no longer receive the result',
   leftover: 'an earlier create attempt left the resource behind',
   vanished: 'the machine vanished during its lease',
+  'box-ended': 'the box ended during its lease, and could not run again',
+  'account-lost': 'an approver closed the box because its account was out of reach',
   admin: 'an administrator released the lease',
   'wipe-failed': 'the wipe after its last lease could not be verified',
   'fleet-died': 'the box died while idle in its fleet',
@@ -93,6 +96,7 @@ const callsOf = (input: ReceiptInput): ReceiptCallView[] => {
       const read = inner(body, 'read')
       const answer = answers.get(intent.id)
       const answered = answer && bodyOf(answer)
+      const request = answered?.['request']
       return {
         at: iso(intent.at),
         resource: resourceIn(inner(body, 'identity')),
@@ -108,6 +112,7 @@ const callsOf = (input: ReceiptInput): ReceiptCallView[] => {
                 kind: textIn(answered, 'kind') ?? 'unreadable',
                 detail: detailOf(answered),
                 requestID: textIn(answered, 'requestId'),
+                ...((request === 'none' || request === 'redundant') && { request }),
                 record: recordOf(chained, answer),
               }
             : null,
@@ -281,6 +286,7 @@ const summaryOf = (
   what: string,
   calls: readonly ReceiptCallView[],
   proofs: readonly ReceiptProofView[],
+  wasEnding: boolean,
 ): string => {
   const proof = proofs.at(-1)
   const proved = proof ? `absence verified at ${proof.at}: ${proof.proof}` : `absence verified at ${isoOrNull(removal.gone_at)}`
@@ -291,7 +297,7 @@ const summaryOf = (
     case 'gone':
       return `${what} is gone, but it is unknown whether a Leasehold call deleted it (${asked}); ${proved}`
     case 'already-absent':
-      return `nothing was deleted: ${what} was already gone, and no provider call was made; ${proved}`
+      return `nothing was deleted: ${what} was already ${wasEnding ? 'gone or being deleted' : 'gone, and no provider call was made'}; ${proved}`
     case 'called':
       if (calls.length === 0)
         return `part of the group is gone, but the provider was not asked to delete ${what}; the removal ${removalStateTexts[removal.state]}`
@@ -336,7 +342,10 @@ const openPoints = (input: ReceiptInput, calls: readonly ReceiptCallView[], proo
 
 export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
   const { removal, attempt, chained, evidence } = input
-  const calls = callsOf(input)
+  const recorded = callsOf(input)
+  const calls = ownCalls(recorded)
+  const endedBefore = endReasonOf(input)
+  const ended = endedBefore === null ? [] : [`the box had already ended: ${endedBefore}`]
   const own = input.records.filter((record) => record.kind === 'proof')
   const proofs = (own.length > 0 || removal.state !== 'gone' ? own : input.siblingProofs).map((record) => proofView(chained, record))
   const resources = resourcesOf(input)
@@ -347,11 +356,12 @@ export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
   const what = resources.length === 0 ? `the box of ${removal.name}` : namesOf(about)
   const others = byOthers.length === 0 ? [] : [`no confirmed delete call for ${namesOf(byOthers)}`]
   const counting = verdict === 'called' ? callsFor(removal, resources, about, calls) : calls
+  const summary = summaryOf(removal, verdict, what, counting, proofs, recorded.length > calls.length)
   return {
     removalID: removal.id,
     state: removal.state,
     verdict,
-    summary: [summaryOf(removal, verdict, what, counting, proofs), ...others, ...lostContainer(calls), ...partsOf(input)].join('; '),
+    summary: [summary, ...ended, ...others, ...lostContainer(calls), ...partsOf(input)].join('; '),
     name: removal.name,
     ref: removal.ref,
     project: removal.project,
@@ -372,7 +382,8 @@ export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
     orderedAt: iso(removal.opened_at),
     resources,
     found: evidence?.found ? foundView(evidence.found, input) : null,
-    calls,
+    calls: recorded,
+    ...(endedBefore !== null && { endedBefore }),
     proofs,
     goneAt: isoOrNull(removal.gone_at),
     open: openPoints(input, calls, proofs),

@@ -48,6 +48,7 @@ const intentOf = ({ removal, attempt, lock, facts }: Pass, { member, read: { fou
       resource: found.resource,
       tags: found.tags,
       state: found.providerState,
+      ...(found.ended === undefined ? {} : { ended: redact(found.ended) }),
       ...(found.version === undefined ? {} : { version: found.version }),
     },
     fence: lock.fence,

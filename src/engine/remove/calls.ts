@@ -13,6 +13,7 @@ import type {
   ResourceIdentity,
   ReadOutcome,
 } from '../../providers/contract.ts'
+import { recordedKindsOf } from '../../store/attempts.ts'
 import { forRemoval } from '../budget/admit.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import { providerOf } from '../context.ts'
@@ -63,7 +64,13 @@ export const findByRef = (pass: Pass): Promise<FindOutcome> => {
 /** Undefined if the provider cannot inspect groups. */
 export const inspectGroup = (pass: Pass, known: readonly ResourceIdentity[]): Promise<InspectOutcome | undefined> => {
   const { removal, attempt, config } = pass
-  const request = { ref: removal.ref, location: removal.location, attemptToken: attempt.token, known }
+  const request = {
+    ref: removal.ref,
+    location: removal.location,
+    attemptToken: attempt.token,
+    known,
+    recordedKinds: recordedKindsOf(attempt),
+  }
   return call(
     pass,
     `inspecting the group of ${removal.ref}`,

@@ -27,7 +27,7 @@ const writeAccepted = async (tx: Tx, items: readonly Accepted[]): Promise<() => 
     items.map(({ pass }) => pass),
   )
   const open = items.filter(({ pass, finish }) => finish === null && locked.has(pass))
-  const pending = open.filter(({ answer }) => answer.kind === 'accepted')
+  const pending = open.filter(({ answer }) => answer.kind === 'accepted' && answer.request !== 'none')
   await markVerifying(
     tx,
     open.map(({ pass, answer }) => [pass.removal, answer.kind === 'accepted' ? answer : null]),

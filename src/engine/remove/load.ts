@@ -24,6 +24,8 @@ export interface RemovalWork extends Obstacles {
   config: Record<string, unknown>
   /** The backend was deleted, so the settings that reach its account are unknown. */
   backendMissing: boolean
+  /** The backend was removed, or has moved to another account. */
+  isAccountLeft: boolean
   target: RemovalTarget
   /** The labels of its lease or fleet, if the attempt has no record of its request. */
   requestedLabels: Record<string, string>
@@ -45,8 +47,8 @@ export const readRemovals = async (session: Session, ids: readonly string[], now
   if (rows.length === 0) return ids.map(() => undefined)
   const attemptIds = rows.map((row) => row.attempt_id)
   const attempts = new Map((await rowsIn(session, 'attempts', 'id', attemptIds)).map((row) => [row.id, row]))
-  const backends = await session.db.selectFrom('backends').select(['project', 'name', 'config']).execute()
-  const configs = new Map(backends.map((row) => [`${row.project}/${row.name}`, row.config]))
+  const backends = await session.db.selectFrom('backends').select(['project', 'name', 'provider', 'scope', 'config']).execute()
+  const backendsByKey = new Map(backends.map((row) => [`${row.provider} ${row.project}/${row.name}`, row]))
   const { holds, frozenScopes } = await readObstacles(session, now)
   // The instance gives the lease of a sweep's removal, whose hold also applies, and the age of the ref during a stop.
   const instanceIds = rows.filter((row) => row.lease_id === null || frozenScopes.length > 0).map((row) => row.instance_id)
@@ -60,12 +62,14 @@ export const readRemovals = async (session: Session, ids: readonly string[], now
     const removal = removals.get(id)
     const attempt = removal && attempts.get(removal.attempt_id)
     if (!removal || !attempt) return undefined
-    const [config, instance] = [configs.get(`${removal.project}/${removal.backend}`), instances.get(removal.instance_id)]
+    const backend = backendsByKey.get(`${removal.provider} ${removal.project}/${removal.backend}`)
+    const instance = instances.get(removal.instance_id)
     return {
       removal,
       attempt,
-      backendMissing: config === undefined,
-      config: JSON.parse(config ?? '{}') as Record<string, unknown>,
+      backendMissing: backend === undefined,
+      isAccountLeft: backend?.scope !== removal.scope && backend?.scope !== null,
+      config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown>,
       holds,
       frozenScopes,
       loadedAt: now,

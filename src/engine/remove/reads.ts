@@ -13,14 +13,14 @@ import { admit } from '../budget/admit.ts'
 import { consistencyWindowEnd } from '../backends/consistency-window.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
-import type { Unreached } from '../backends/reachability.ts'
+import type { Reach, Unreached } from '../backends/reachability.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
 import { withSignature } from '../keeping/ownership.ts'
 import { findByRef, inspectGroup, operationError, readMember } from './calls.ts'
 import { recordMachineState } from './charge.ts'
 import type { Pass } from './pass.ts'
 
-const readAccount = (pass: Pass, provider: Provider, as: 'remembered' | 'now'): Promise<Unreached | null> => {
+const readAccount = (pass: Pass, provider: Provider, as: Parameters<Reach>[3]): Promise<Unreached | null> => {
   const { removal, config, backendMissing } = pass
   return pass.reach(
     { project: removal.project, backend: removal.backend, provider, config, backendMissing },
@@ -90,7 +90,10 @@ export const performRead = async (pass: Pass, step: ReadStep): Promise<Reads> =>
     case 'members':
     case 'confirmation': {
       const states = await Promise.all(step.members.map(async (member) => ({ member, state: await stateOf(pass, provider, member) })))
-      return { [step.of]: [...new Map(states.map((one) => [identityKey(one.member), one])).values()] }
+      const reads = { [step.of]: [...new Map(states.map((one) => [identityKey(one.member), one])).values()] }
+      // If no member can be read, the account may have been lost since it was cached.
+      const isUnread = states.length > 0 && states.every(({ state }) => state.kind === 'failed')
+      return isUnread ? { ...reads, account: await readAccount(pass, provider, 'fresh') } : reads
     }
     case 'group': {
       const windowEnd = await windowEndOf(pass, provider)

@@ -5,7 +5,7 @@ import { remainingOf, stoppedOf } from '../../model/removal/record.ts'
 import type { Seen } from '../../model/removal/stopped.ts'
 import { inOrder } from '../../model/removal/topology.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { identityOf } from '../../store/attempts.ts'
+import { identityOf, recordedKindsOf } from '../../store/attempts.ts'
 import type { EngineContext } from '../context.ts'
 import type { RemovalWork } from './load.ts'
 
@@ -63,11 +63,16 @@ const inspect = async (
   const { removal, attempt, config } = subject
   const account = await provider.scope(config, { signal })
   if (account.kind === 'unknown') return unread(known, `could not read the account: ${errorText(account.error)}`)
-  if (account.scope !== removal.scope)
-    return unread(known, `this coordinator's credentials point to ${account.scope}, not ${removal.scope}`)
+  if (account.scope !== removal.scope) return unread(known, `the backend's credentials point to ${account.scope}, not ${removal.scope}`)
   const order = provider.topology?.(config).order ?? [provider.ownerKind]
   if (provider.inspect !== undefined) {
-    const group = { ref: removal.ref, location: removal.location, attemptToken: attempt.token, known }
+    const group = {
+      ref: removal.ref,
+      location: removal.location,
+      attemptToken: attempt.token,
+      known,
+      recordedKinds: recordedKindsOf(attempt),
+    }
     const inspected = await provider.inspect(group, config, { signal })
     if (inspected.kind === 'complete') return found(inspected.members, order)
     const each = await readEach(provider, subject, known, signal)

@@ -18,6 +18,8 @@ export type RemovalCause =
   | 'create-interrupted'
   | 'leftover'
   | 'vanished'
+  | 'box-ended'
+  | 'account-lost'
   | 'admin'
   | 'wipe-failed'
   | 'fleet-died'

@@ -32,6 +32,7 @@ const writeFailure = async (tx: Tx, pass: Pass, lease: LeaseRow | undefined, ste
   const failures = removal.failures + 1
   const retryAt = tx.now + nextTryMs(pass.facts.removal.kind, failures)
   const firstFailedAt = await writes.markFailed(tx, removal, { ...step, why: error }, retryAt)
+  if (pass.facts.reads.account) await writes.markAccountUnread(tx, removal)
   await appendEvents(tx, [event(tx, 'removal.failed', { failures, error, retryAt: new Date(retryAt).toISOString() }, about(pass, lease))])
   if (hasFailedLong({ failures, failedAt: tx.now, firstFailedAt }))
     await reportOnInstance(

@@ -2,7 +2,6 @@
 import { sql } from 'kysely'
 import { completeCell } from '../../model/sweep/inventory.ts'
 import { lateSurfaceMs } from '../../model/sweep/index.ts'
-import { dropCells } from '../../store/cells.ts'
 import { readInstallation } from '../../store/installation.ts'
 import type { Tx } from '../../store/store.ts'
 import type { SweepWork } from './load.ts'
@@ -30,13 +29,6 @@ export const nothingOpen = async (tx: Tx, work: SweepWork): Promise<boolean> => 
   const query = sql<{ open: number }>`select
     ${any(sql`instances where ${ofBackend} and state <> 'terminated' and created_at >= ${from}`)}
     + ${any(sql`removals where ${ofBackend} and state not in ('gone', 'closed') and opened_at >= ${from}`)}
-    + ${any(sql`attempts where ${ofBackend} and opened_at >= ${from} and (outcome in ('open', 'abandoned') or (called_at is not null and ended_at > ${since}))`)} as open`
+    + ${any(sql`attempts where ${ofBackend} and opened_at >= ${from} and (outcome = 'open' or (called_at is not null and ended_at > ${since}))`)} as open`
   return Number((await query.execute(tx.db)).rows[0]?.open) === 0
-}
-
-/** Deletes a drained backend with its secrets and sweep schedule. */
-export const dropDrained = async (tx: Tx, work: SweepWork): Promise<void> => {
-  await tx.db.deleteFrom('cleanups').where('id', '=', work.cleanup.id).execute()
-  await dropCells(tx, work.backend.project, work.backend.name)
-  await tx.db.deleteFrom('backends').where('project', '=', work.backend.project).where('name', '=', work.backend.name).execute()
 }

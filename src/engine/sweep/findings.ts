@@ -10,6 +10,7 @@ import type { Fact } from '../../model/sweep/evidence.ts'
 import { fact, type Verdict } from '../../model/sweep/verdict-case.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { AttemptId, Ref, ScopeId } from '../../model/ids.ts'
+import { countRestart, keepsRestarting, restartsText, type Restarts } from '../../model/sweep/restarts.ts'
 import type { Contradiction } from '../../providers/contract.ts'
 import { type FindingRow, markReported, unswept } from '../../store/findings.ts'
 import { rowsIn } from '../../store/bulk.ts'
@@ -136,18 +137,21 @@ const recordOne = async (
     ...(recheck?.members ?? []),
   ]
   const facts = recheck === null ? verdict.facts : [...verdict.facts, fact('listing', tx.now, recheck.why)]
+  const earlier = before && (JSON.parse(before.evidence) as { restarts?: Restarts }).restarts
+  const restarts = before && recorded.changed ? countRestart(earlier, membersOf(before), listed) : earlier
   await reportFinding(tx, {
     code,
     project: work.backend.project,
     scope: sweep.scope,
     target: { type: 'resource', id: classified.target, name: group.members[0]?.name ?? classified.target },
     alsoTargets: ownerTarget(classified),
-    message: messageOf(verdict),
+    message: keepsRestarting(restarts) ? `${messageOf(verdict)} ${restartsText(restarts)}` : messageOf(verdict),
     evidence: {
       verdict: { kind: verdict.kind, reason: verdict.reason, text: verdict.text, facts, until: verdict.until },
       judgedAt: tx.now,
       members,
       token: group.token,
+      restarts,
       lease: classified.evidence?.lease?.id,
     },
     // An incomplete inventory neither advances nor resets the quarantine, so the fingerprint is kept.

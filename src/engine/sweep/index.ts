@@ -17,6 +17,7 @@ import { finishSweep, insertSweep } from '../../store/sweeps.ts'
 import type { Tx } from '../../store/store.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { resolveStranded, recordAccount } from '../backends/account.ts'
+import { dropBackend } from '../backends/leave.ts'
 import type { EngineContext } from '../context.ts'
 import { checkMachines } from '../leases/check-machine.ts'
 import type { RowLock, PipelineSpec } from '../pipeline/index.ts'
@@ -33,7 +34,7 @@ import { loadSweep, type SweepWork } from './load.ts'
 import { approvalOf, holdsMet, loadApproved, settleGranted, writePlan } from './approved.ts'
 import { beginPlan, beginsNow, countsIn, eligibleOrphans, planSweep, type Planned } from './plan.ts'
 import type { OrphanEntry } from './removal-evidence.ts'
-import { dropDrained, isDrained, nothingOpen } from './drain.ts'
+import { isDrained, nothingOpen } from './drain.ts'
 import { inspect, type Inspection } from './run.ts'
 import type { Inspected } from './inspected.ts'
 import { recordSightings } from './sightings.ts'
@@ -232,7 +233,7 @@ const apply = async (
     await finishSweep(tx, sweepId, ended.outcome, JSON.stringify(reportOf(inspection, mode, trigger, plan, reported, tx.now, watermarks)))
     const drained =
       inspection.kind === 'inspected' && ended.outcome === 'clean' && isDrained(work, inspection) && (await nothingOpen(tx, work))
-    if (drained) await dropDrained(tx, work)
+    if (drained) await dropBackend(tx, work.backend)
     else
       await reschedule(
         tx,

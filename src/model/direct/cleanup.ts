@@ -26,6 +26,7 @@ export const cleanupReasons = {
   remains: { action: 'delete', text: 'its machine no longer exists, and has left other resources' },
   never_made: { action: 'forget', text: 'its creation ended before any provider call' },
   engine_reset: { action: 'forget', text: 'its Docker Engine was reset or replaced, so its deletion cannot be verified' },
+  account_left: { action: 'forget', text: 'its removal was closed without verification, and its backend has left that account' },
   busy: { action: 'skip', text: 'another command is operating on it' },
   claim_changed: { action: 'skip', text: 'its claim changed during cleanup' },
   unsaved: { action: 'skip', text: 'a run could not save its results, so its files stay for a week' },

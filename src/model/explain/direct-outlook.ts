@@ -61,7 +61,6 @@ const attachedCause = ({ liveRun, removal, isKept, isBlocked, keepsFiles, sight,
 }
 
 const guardNotes = ({ sight, keepsFiles }: DirectFacts): string[] => {
-  if (sight.kind === 'absent') return ['Its machine no longer exists.']
   if (sight.kind !== 'present' || !sight.guard || sight.guard.kind === 'armed') return []
   if (sight.guard.kind !== 'ended') return [`No guard will end the box: ${sight.guard.why}.`]
   return [`The box has stopped${keepsFiles ? ', and still has its files' : ''} (${sight.guard.why}).`]

@@ -30,6 +30,7 @@ const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
     `will be ${action === 'stop' ? 'stopped, keeping its files,' : 'deleted'} at ${iso(dueAt)}, when its TTL ends the attached command, unless that command finishes first`,
   'create-fails': () => 'is still being created, and will be deleted if that fails',
   'machine-missing': () => 'will be cleaned up after one more check, because its machine is probably gone already',
+  'machine-ended': () => "will be cleaned up after the coordinator's next check, which ends the lease",
   ordered: (end, now) => `will be deleted ${when(end, now)}`,
   'under-way': () => 'is being deleted now',
   'call-sent': () => 'may be deleted despite any block, if the provider carries out the delete call that was already sent',
@@ -164,9 +165,17 @@ const toldEnds = (ends: readonly End[]): End[] => {
   return ends.filter(isTold).toSorted((a, b) => Number(a.by === 'cleanup') - Number(b.by === 'cleanup'))
 }
 
+/** How the first sentence begins once the machine itself is gone or has ended. */
+const subjectOf = ({ machine, remaining }: Forecast): string => {
+  if (machine === undefined && remaining.length === 0) return ''
+  const state = machine?.state === 'ended' ? 'has ended' : 'is gone'
+  const rest = remaining.length > 0 ? `what remains (${remaining.join(', ')})` : 'anything that remains of it'
+  return `The box's own machine ${state}${machine?.reason ? ` (${machine.reason})` : ''}, and ${rest} `
+}
+
 /** A line for each end, the first end first, or one that says why there is none. Any notes share one more line. */
 export const forecastText = (forecast: Forecast, now: number): string[] => {
-  const { standing, goneAt, blockedBy, remaining, stays, readAt, notes } = forecast
+  const { standing, goneAt, blockedBy, headline = '', stays, readAt, notes } = forecast
   const ends = toldEnds(forecast.ends).map((end) => ({ ...end, sparesMembers: stays.length > 0 }))
   const lasting = blockedBy.find(({ until }) => until === null)
   const own = standing === null ? [] : [standingTexts[standing]]
@@ -175,7 +184,7 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
     ...ends.filter(({ condition }) => condition !== 'coordinator-down').map((end) => ({ end, texts: endTexts(end, now) })),
     ...(standingPart.length > 0 ? [{ end: null, texts: standingPart }] : []),
   ]
-  const subject = remaining.length > 0 ? `The box's own machine is gone, and what remains (${remaining.join(', ')}) ` : ''
+  const subject = subjectOf(forecast)
   const lines = parts.map(({ end, texts: [predicate = '', ...more] }, at) => {
     // Two ends behind the same block differ only in what follows it.
     const earlier = parts.slice(0, at).flatMap(({ texts }) => texts)
@@ -195,17 +204,18 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
   const spared = stays.length > 0 ? [`Leasehold will not delete ${stays.join(' or ')}.`] : []
   // A fleet has only notes, one for each box.
   if (lines.length === 0) return [...remarks, ...fallbacks.flat(), ...spared]
-  return [...lines, remarks, ...fallbacks, spared].map((sentences) => sentences.join(' ')).filter((line) => line !== '')
+  return [[headline], ...lines, remarks, ...fallbacks, spared].map((sentences) => sentences.join(' ')).filter((line) => line !== '')
 }
 
 /** What a box contains. `shared`: its commands work in the user's own folder. */
 export type Contents = 'files' | 'services' | 'shared'
 
 /** What becomes of a box's files. Null if the forecast is not about a box that exists. */
-export const filesText = ({ ends, standing, remaining, stays }: Forecast, contents: Contents): string | null => {
+export const filesText = ({ ends, standing, remaining, machine, stays }: Forecast, contents: Contents): string | null => {
   const [first] = ends
   const lasts = standing === 'kept' || standing === 'retained'
-  if ((!first && !lasts) || remaining.length > 0 || first?.condition === 'machine-missing' || first?.by === 'host-release') return null
+  if ((!first && !lasts) || machine || remaining.length > 0 || first?.condition === 'machine-missing' || first?.by === 'host-release')
+    return null
   if (contents === 'shared') return 'Its commands work in your own folder, and those files stay.'
   const subject = contents === 'services' ? "Its files and its services' data" : 'Its files'
   if (first?.condition === 'wipe-fails') return `${subject} are being deleted.`

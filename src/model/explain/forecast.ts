@@ -27,6 +27,7 @@ export const enders = {
   'still-attached': 'expiry',
   'create-fails': 'removal',
   'machine-missing': 'removal',
+  'machine-ended': 'removal',
   ordered: 'removal',
   'under-way': 'removal',
   'call-sent': 'removal',
@@ -129,6 +130,12 @@ export interface Backstop {
   holdTarget?: string | undefined
 }
 
+export interface MachineEnd {
+  state: 'gone' | 'ended'
+  /** The provider's own. */
+  reason: string | null
+}
+
 /** The facts of a forecast. Each part of `explain` adds those that it knows. */
 export interface Outlook {
   causes?: readonly Cause[]
@@ -138,6 +145,10 @@ export interface Outlook {
   /** These block every deletion by Leasehold that has not been sent yet. */
   blocks?: readonly Blocker[]
   backstop?: Backstop | undefined
+  /** A sentence that comes before every end, because it overrides them. */
+  headline?: string | undefined
+  /** The machine no longer exists, or can never run again. */
+  machine?: MachineEnd | undefined
   /** The machine is gone, and the forecast is about these resources. */
   remaining?: readonly string[]
   /** Members of the group that outlast every end. */
@@ -149,7 +160,7 @@ export interface Outlook {
   next: readonly Step[]
 }
 
-export interface Forecast {
+export interface Forecast extends Pick<Outlook, 'headline' | 'machine'> {
   /** The first end comes first. */
   ends: readonly End[]
   standing: Standing | null
@@ -234,7 +245,10 @@ const nextOf = (outlook: Outlook, ends: readonly End[]): Step[] => {
     backstop?.moves && backstop.holdTarget && !isHeld
       ? holdStep(backstop.holdTarget, 'keep the machine and postpone its backstop')
       : advice('Copy any data that you need before then: the backstop is not being postponed.')
-  const all = first?.condition === 'still-running' && first.action === 'delete' ? [rescue, ...own] : own
+  const all =
+    first?.condition === 'still-running' && first.action === 'delete'
+      ? own.toSpliced(outlook.headline === undefined ? 0 : 1, 0, rescue)
+      : own
   return all.filter((one, at) => all.findIndex((other) => (other.command ?? other.text) === (one.command ?? one.text)) === at)
 }
 
@@ -245,5 +259,18 @@ export const forecastOf = (outlook: Outlook): Forecast => {
   const ends = [...own, ...timers].toSorted((a, b) => rankOf(a) - rankOf(b) || Number(isUnlikely(a)) - Number(isUnlikely(b)))
   const awaitsIdentity = timers.some(({ condition, latest }) => condition === 'still-running' && latest === null)
   const caveats = awaitsIdentity ? ['The block postpones that backstop as soon as Leasehold has identified the machine.'] : []
-  return { ends, standing, goneAt, blockedBy: blocks, remaining, stays, readAt, notes: [...caveats, ...notes], next: nextOf(outlook, ends) }
+  const { headline, machine } = outlook
+  return {
+    headline,
+    machine,
+    ends,
+    standing,
+    goneAt,
+    blockedBy: blocks,
+    remaining,
+    stays,
+    readAt,
+    notes: [...caveats, ...notes],
+    next: nextOf(outlook, ends),
+  }
 }

@@ -8,11 +8,11 @@ import type { ReadMember } from '../keeping/member.ts'
 import { findSigns, type KeepingFacts } from '../keeping/rule.ts'
 import { idOfSign, remedies, signsWith, signText, type Sign } from '../keeping/signs.ts'
 import { changedSince, type SweepSnapshot } from '../removal/fresh-protection.ts'
-import { enders, withNotes, type Blocker, type Cause, type Outlook } from './forecast.ts'
+import { enders, withNotes, type Blocker, type Cause, type MachineEnd, type Outlook } from './forecast.ts'
 import type { Explanation } from './index.ts'
 import { advice, step } from './next-step.ts'
 
-type Answer = Pick<Explanation, 'tree' | 'heldBack'> & { outlook: Outlook }
+export type Answer = Pick<Explanation, 'tree' | 'heldBack'> & { outlook: Outlook }
 
 export interface RecordedBox {
   isInUse: boolean
@@ -23,6 +23,8 @@ export interface RecordedBox {
   askedId: string | null
   /** The lease, if its box has a removal. */
   removedLeaseId: string | undefined
+  /** The command that ends the box's record if its account is gone. */
+  exitCommand: string
   /** A delete call of its removal may have been sent, or be about to be. */
   mayBeSent: boolean
   /** What the sweep that ordered its open removal saw. */
@@ -32,6 +34,9 @@ export interface RecordedBox {
   /** From this time on, the provider must show the machine. */
   visibleAt: number
   canRearm: boolean
+  backstopEndsStopped: boolean
+  /** The backstop deletes the machine with its cascade. A pod's only ends its processes. */
+  backstopCascades: boolean
   hasFixedLabels: boolean
   /** `keep=true` works on a direct box, and is Leasehold's own on a lease with `--keep`. */
   expectsKeepLabel: boolean
@@ -40,6 +45,7 @@ export interface RecordedBox {
 interface ReadGroup extends KeepingFacts {
   members: readonly (ReadMember & {
     backstopAt?: number | undefined
+    backstopLost?: string
     unchecked?: string
     name?: string
     providerState?: string
@@ -51,11 +57,16 @@ interface ReadGroup extends KeepingFacts {
 export interface FreshRead {
   keeping?: ReadGroup
   error?: string
+  /** The permission whose lack caused the error. */
+  denied?: string | undefined
+  /** Why the account cannot be reached, if that caused the error. */
+  outOfReach?: string
+  machineEnd?: MachineEnd | undefined
   /** Why a removal's ownership check refuses the group as it was read. */
   conflicts?: readonly Blocker[]
 }
 
-type Facts = RecordedBox & FreshRead & { now: number }
+export type Facts = RecordedBox & FreshRead & { now: number }
 
 const isSign = ({ kind }: Blocker): boolean => kind === 'sign'
 const hasSign = ({ blocks = [] }: Outlook): boolean => blocks.some(isSign)
@@ -71,6 +82,7 @@ export const needsFreshRead = (outlook: Outlook, box: RecordedBox): boolean =>
   box.isInUse ||
   box.isKept ||
   hasSign(outlook) ||
+  outlook.backstop !== undefined ||
   isCompanion(box) ||
   outlook.causes?.some((one) => isPromise(one) || isBySweep(one) || isRefused(one)) === true
 

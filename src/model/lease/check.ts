@@ -2,8 +2,8 @@
 
 export const defaultLeaseCheckSeconds = 120
 
-/** `not-found` and `terminated` must come from a verified account. */
-export type MachineRead = 'present' | 'terminated' | 'not-found' | 'unknown'
+/** `not-found` and `terminated` must come from a verified account. `ended`: it exists, but can neither run nor give up its files. */
+export type MachineRead = 'present' | 'ended' | 'terminated' | 'not-found' | 'unknown'
 
 export interface CheckFacts {
   /** When the read was sent, in ms. */
@@ -19,8 +19,8 @@ export interface CheckFacts {
 export const confirmAfterMs = (visibilitySeconds: number): number => Math.max(1_000, visibilitySeconds * 1000)
 
 /** `suspect`: not found, and not confirmed yet. `unchanged`: the read proves nothing either way. */
-export const decideCheck = (read: MachineRead, facts: CheckFacts): 'present' | 'suspect' | 'lost' | 'unchanged' => {
-  if (read === 'present') return 'present'
+export const decideCheck = (read: MachineRead, facts: CheckFacts): 'present' | 'suspect' | 'lost' | 'ended' | 'unchanged' => {
+  if (read === 'present' || read === 'ended') return read
   if (read === 'terminated') return 'lost'
   if (read === 'unknown' || facts.askedAt < facts.countsFrom) return 'unchanged'
   const { notFoundSince, askedAt, visibilitySeconds } = facts

@@ -1,5 +1,5 @@
 /** Whether a removal is stuck, and what an operator can do about it. A stuck removal never becomes "terminated" by itself. */
-import { restoreCredentialsText } from '../account.ts'
+import { closeCommand, restoreCredentialsText } from '../account.ts'
 import { waitText } from '../budget.ts'
 import type { Refused } from './record.ts'
 import { keepsFailing, stuckAfter, type Failing } from './retry.ts'
@@ -24,7 +24,7 @@ export interface RemovalStatus extends Failing {
   missing: boolean
   /** A member has no tags, so no sweep can find it. */
   unlisted: boolean
-  /** The removal's account, if its backend reaches another one. */
+  /** The removal's account, if it cannot be read or its backend reaches another one. */
   unreached: string | null
   /** A finding says that a resource disagrees with the removal's records. */
   contradicted: boolean
@@ -53,7 +53,7 @@ export const isContradicted = (one: Pick<RemovalStatus, 'failures' | 'contradict
   one.contradicted && one.failures >= stuckAfter
 
 export const operatorAdvice = (one: RemovalStatus, mode: SweepMode): string => {
-  const close = `leasehold admin removals close ${one.id} --reason TEXT`
+  const close = closeCommand(one.id)
   // The other installation may still be using the resource.
   if (one.state === 'closed' && one.leftTo !== null) return `none: installation ${one.leftTo} manages it; do not delete it manually`
   if (isOverRemoval(one.state)) return 'none'
@@ -61,7 +61,8 @@ export const operatorAdvice = (one: RemovalStatus, mode: SweepMode): string => {
     return `none: installation ${one.leftTo} manages it since this database was forked; do not delete it manually. ${close} removes it from this list`
   if (one.missing)
     return `find out why the resource is missing, then run leasehold admin removals acknowledge ${one.id} --fingerprint ${one.fingerprint.slice(0, 12)} --reason TEXT`
-  if (one.unreached !== null) return `${restoreCredentialsText(one.unreached)}, and the removal resumes; or ${close}`
+  if (one.unreached !== null)
+    return `${restoreCredentialsText(one.unreached)}, and the removal resumes; only if the account is gone for good, run ${close}`
   const manually = `delete it manually${one.byHand === '' ? '' : ` (${one.byHand})`}`
   if (one.state === 'gave-up')
     return mode === 'delete' && !one.unlisted

@@ -46,7 +46,7 @@ export interface DirectEvidence {
   at: number
 }
 
-/** The machine of an active lease was found to be gone. */
+/** The machine of an active lease was found to be gone, or to have ended for good. */
 export interface VanishedEvidence {
   /** The provider's reason for terminating it, if it gave one. */
   reason: string | null

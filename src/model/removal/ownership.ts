@@ -4,6 +4,8 @@ import { named, sameResource, type Identity, type Member } from './identity.ts'
 
 /** What removals use of the provider contract's `FoundResource`. */
 export interface Found extends ReadMember {
+  /** Why the machine can never run again. */
+  ended?: string
   resource: Member
   tags: { ref: string | null; installation: string | null; attempt: string | null; mac: string | null }
   fixedAttemptToken: string | null

@@ -10,6 +10,7 @@ import {
   awaitsProvider,
   baselineOf,
   identitiesOf,
+  isOutOfReach,
   objectIn,
   plannedOf,
   progressOf,
@@ -63,8 +64,8 @@ export type Removal = Phase &
     onMissingMember: MissingMemberPolicy
     /** The removal continues on the premise that its machine is gone. */
     machineVanished: boolean
-    /** The last pass found the backend's credentials in another account. */
-    wasInOtherAccount: boolean
+    /** The last pass did not reach the removal's account. */
+    wasOutOfReach: boolean
     /** When the retry budget started; null if it has not, or there is no limit. */
     budgetSince: number | null
   }
@@ -110,7 +111,7 @@ export const parseRemoval = (row: RemovalRecord, config: Readonly<Record<string,
     evidence: objectIn<RemovalEvidence>(row.evidence),
     onMissingMember: removalPolicy(isPartial ? {} : config, row.version, stopped),
     machineVanished: row.cause === 'vanished' || baseline?.vanished !== undefined,
-    wasInOtherAccount: stopped?.unreached !== undefined,
+    wasOutOfReach: isOutOfReach(row),
     budgetSince: kind === 'unleased' ? budgetSince({ firstFailedAt: row.first_failed_at, acceptedAt: row.accepted_at }) : null,
     ...phaseOf(row),
   }

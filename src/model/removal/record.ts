@@ -158,6 +158,10 @@ export const resourcesOf = (
 export const isInOtherAccount = (row: Columns<'stopped' | 'state'>): boolean =>
   !isOverRemoval(row.state) && stoppedOf(row)?.unreached !== undefined
 
+/** At the last try, the removal's account could not be read, or its backend reached another one. */
+export const isOutOfReach = (row: Columns<'stopped' | 'state'>): boolean =>
+  isInOtherAccount(row) || (!isOverRemoval(row.state) && stoppedOf(row)?.isAccountUnread === true)
+
 /** Without a baseline (a single resource, or an older record), only identity and ownership are compared. */
 export const withBaseline = (members: readonly Member[], baseline: Baseline | null): (Member & BoundMember)[] => {
   const nameOf = memberNames(members)

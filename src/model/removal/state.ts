@@ -16,8 +16,13 @@ export const removalStateTexts: Record<RemovalState, string> = {
   closed: 'is closed',
 }
 
-/** @param kind the recorded outcome of a delete call */
-export const responseText = (kind: string): string => (kind === 'gone' ? 'Provider confirmed deletion' : `Provider response: ${kind}`)
+/** The recorded outcome of a delete call. */
+export const responseText = ({ kind = 'unreadable', request }: { kind?: string; request?: string }): string => {
+  const state = kind === 'gone' ? 'already gone' : 'already being deleted'
+  if (request === 'none') return `No delete request was sent, because the resource was ${state}`
+  if (request === 'redundant') return `The delete request changed nothing, because the resource was ${state}`
+  return kind === 'gone' ? 'Provider confirmed deletion' : `Provider response: ${kind}`
+}
 
 /** Verified gone, or closed. */
 export const isOverRemoval = (state: RemovalState): boolean => state === 'gone' || state === 'closed'

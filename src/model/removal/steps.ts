@@ -154,7 +154,7 @@ export const fail = (facts: Facts, why: string, contradicted?: Identity | false)
 /** Stops unless the backend reaches the removal's account or the account is unknown, which the caller handles. */
 export const checkAccount = ({ removal, reads: { account } }: Facts): Step | null => {
   if (account === undefined) return read('account')
-  if (account === null) return removal.wasInOtherAccount ? { kind: 'record', what: 'account-reached' } : null
+  if (account === null) return removal.wasOutOfReach ? { kind: 'record', what: 'account-reached' } : null
   return account.reached === null ? null : { kind: 'wait', reason: 'other-account', why: account.why, reached: account.reached }
 }
 

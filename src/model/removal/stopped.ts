@@ -25,13 +25,15 @@ export interface Seen {
 export interface Stopped {
   /**
    * `incomplete`: companions were missing before the group was bound. `unexplained-absence`: a bound member is gone without a delete call.
-   * `looked`: no acknowledgement is needed, and the record only carries `seen` or `unreached`.
+   * `looked`: no acknowledgement is needed, and the record only carries the optional fields.
    */
   code: 'incomplete' | 'unexplained-absence' | 'looked'
   missing: readonly MissingMember[]
   seen?: Seen
   /** The account that the backend reaches instead of the removal's. No call is made meanwhile. */
   unreached?: string
+  /** The last try failed because the account could not be read. */
+  isAccountUnread?: true
 }
 
 export const withUnreached = (stopped: Stopped | null, reached: string): Stopped => ({
@@ -39,10 +41,15 @@ export const withUnreached = (stopped: Stopped | null, reached: string): Stopped
   unreached: reached,
 })
 
+export const withAccountUnread = (stopped: Stopped | null): Stopped => ({
+  ...(withoutUnreached(stopped) ?? { code: 'looked', missing: [] }),
+  isAccountUnread: true,
+})
+
 /** @returns null if nothing else is recorded */
 export const withoutUnreached = (stopped: Stopped | null): Stopped | null => {
   if (stopped === null) return null
-  const { unreached: _unreached, ...rest } = stopped
+  const { unreached: _unreached, isAccountUnread: _isAccountUnread, ...rest } = stopped
   return rest.code === 'looked' && rest.seen === undefined && rest.missing.length === 0 ? null : rest
 }
 

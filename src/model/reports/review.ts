@@ -2,6 +2,7 @@
 import { needsManualReview, type FindingCode } from '../codes.ts'
 import type { SweepMode } from '../settings/sweep.ts'
 import { shortPlanId } from '../sweep/limits.ts'
+import { keepsRestarting, type Restarts } from '../sweep/restarts.ts'
 
 export interface ReviewFacts {
   id: string
@@ -13,6 +14,7 @@ export interface ReviewFacts {
   /** The sweep mode of the target's provider. */
   mode: SweepMode
   plan: string | null
+  restarts?: Restarts | undefined
   /** The removal that the finding is about. `fingerprint` is set while it waits for an acknowledgement. */
   removal: { id: string; fingerprint: string | null } | null
 }
@@ -23,18 +25,22 @@ const undeletableReasons: readonly string[] = ['protected.report-only', 'protect
 /** Every code that `waitsForOperator` can accept. */
 export const reviewCodes: readonly FindingCode[] = [...needsManualReview, 'orphan', 'protected', 'missing']
 
-export const waitsForOperator = ({ code, reason, mode }: Pick<ReviewFacts, 'code' | 'reason' | 'mode'>, untagged: number): boolean => {
-  if (code === 'orphan') return mode !== 'delete'
+export const waitsForOperator = (
+  { code, reason, mode, restarts }: Pick<ReviewFacts, 'code' | 'reason' | 'mode' | 'restarts'>,
+  untagged: number,
+): boolean => {
+  if (code === 'orphan') return mode !== 'delete' || keepsRestarting(restarts)
   if (code === 'protected') return undeletableReasons.includes(reason ?? '')
   return code === 'missing' ? untagged > 0 : needsManualReview.has(code)
 }
 
-export const reviewCommand = ({ id, code, project, target, plan, removal }: ReviewFacts): string => {
+export const reviewCommand = ({ id, code, project, target, plan, removal, restarts }: ReviewFacts): string => {
   const inProject = project === null || project === 'default' ? '' : ` --project ${project}`
   if (code === 'elsewhere' || code === 'rewound') return 'leasehold admin installation adopt --original-is-stopped --reason TEXT'
   if (code === 'retained-overdue') return `leasehold stop ${target.id}`
   if (code === 'fleet-held') return `leasehold fleet scale ${target.name} --resume${inProject}`
   if (code === 'counts-implausible') return `leasehold sweep --override ${target.name}${inProject} --reason TEXT`
+  if (code === 'scope-stranded' || keepsRestarting(restarts)) return `leasehold explain ${id}`
   if (code === 'orphan') return 'LEASEHOLD_ORPHAN_CLEANUP_MODE=delete leasehold serve'
   if (plan !== null) return `leasehold plans approve ${shortPlanId(plan)} --reason TEXT`
   if (removal === null) return `leasehold findings dismiss ${id} --reason TEXT`

@@ -157,7 +157,15 @@ export interface ReceiptCallView {
   } | null
   intent: ReceiptRecordView
   /** Null: unknown. */
-  answer: { at: string; kind: string; detail: string | null; requestID: string | null; record: ReceiptRecordView } | null
+  answer: {
+    at: string
+    kind: string
+    detail: string | null
+    requestID: string | null
+    /** The resource was already gone or being deleted, so no request was sent, or it changed nothing. */
+    request?: 'none' | 'redundant'
+    record: ReceiptRecordView
+  } | null
 }
 
 export interface ReceiptProofView {
@@ -213,6 +221,8 @@ export interface ReceiptRemovalView {
   missing: string[]
   /** Members that are gone without a confirmed delete call, each with its cause if known. */
   absences: string[]
+  /** The provider's reason, if the box had ended before Leasehold requested any deletion. */
+  endedBefore?: string
   /** For a Swarm removal: the volumes that it does not delete, each with the reason. */
   volumesLeft?: string[]
 }

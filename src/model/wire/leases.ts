@@ -40,6 +40,8 @@ export interface CleanupView {
    * it.
    */
   leftTo: string | null
+  /** At the last try, the account could not be read, or the backend reached another one. */
+  accountUnreachable?: true
   /** The last try failed, and retries will too until a person lifts a protection, resolves a conflict or grants a permission. */
   needsPerson?: true
   /** The resources of any create attempt whose deletion was requested and is not verified. */

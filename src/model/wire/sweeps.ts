@@ -97,6 +97,7 @@ export interface PlanView {
 
 /** A condition that blocks an action; `until` null: it does not expire. */
 export interface HeldBackView {
+  kind?: 'hold' | 'freeze' | 'stop' | 'sign' | 'mode' | 'approval' | 'review' | 'account' | 'pause'
   what: string
   /** Null if the block does not expire. */
   until: string | null

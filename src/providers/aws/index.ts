@@ -12,6 +12,7 @@ import { createInstance, placementsOf } from './create.ts'
 import { defaultRegion } from './credentials.ts'
 import { checkBackend } from './doctor.ts'
 import { dedicatedHosts, needsHost, onHosts } from './hosts.ts'
+import { readByName } from './names.ts'
 import { policiesOf } from './policy.ts'
 import { priceOf } from './price.ts'
 import { findInstances, inspectGroup, listRegions, readProtection, readResource, readDisk } from './read.ts'
@@ -51,7 +52,7 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
     const config = configOf(given)
     const account = await clientOf(given)(signal, fresh)
     if (config.account === null || config.account === account.id) return account
-    const message = `the AWS credentials belong to account ${account.id}, not to the backend's account ${config.account}. Restore the credentials, or add another backend`
+    const message = `the AWS credentials belong to account ${account.id}, not to the backend's account ${config.account}. Restore the credentials, or run "leasehold backend update NAME --new-account"`
     throw new CloudError('credentials', 'WrongAccount', message)
   }
 
@@ -77,10 +78,11 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
       await checkRegions(account, located.regions, context)
       return withoutDefaults({ ...located, account: account.id })
     },
+    accountSetting: 'account',
     keptSettings: (stored) => ({ account: stored['account'], ...keptTypes(stored, formerTypes) }),
     locationsOf: (given) => (configOf(given).regions.length > 0 ? configOf(given).regions : [fallbackRegion]),
-    async scope(given, { signal }) {
-      const { id, scope } = await clientOf(given)(signal)
+    async scope(given, { signal, isFresh }) {
+      const { id, scope } = await clientOf(given)(signal, isFresh && 'fresh')
       return { kind: 'known', scope, description: `AWS account ${id}` }
     },
     doctor: (given, context) => checkBackend(() => open(given, context, 'fresh'), configOf(given), installation, context),
@@ -104,6 +106,7 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
       return { kind: 'complete', found, contradictions: [] }
     },
     read: async (resource, given, context) => readResource(await open(given, context), resource, context),
+    readUnlisted: async (name, given, context, region) => readByName((await open(given, context)).in(region), name, context),
     readProtection: async (resource, given, context) => readProtection(await open(given, context), resource, context),
 
     topology: () => topology,

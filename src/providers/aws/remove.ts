@@ -1,4 +1,5 @@
 /** Deletes one resource by its id. EC2 never reuses an id. */
+import type { TerminateInstancesResult } from '@aws-sdk/client-ec2'
 import { errorText } from '../../lib/redact.ts'
 import { hasCode } from '../cloud/errors.ts'
 import type { CallContext, RemoveOutcome, ResourceIdentity } from '../contract.ts'
@@ -41,7 +42,7 @@ const withoutTerminating = async (ec2: Ec2, resource: ResourceIdentity, context:
   if (!found) return { kind: 'retryLater', why: `${resource.nativeId} is not visible`, afterSeconds: 15 }
   if (found.fixedAttemptToken === null || (expected !== undefined && found.resource.facts['clientToken'] !== expected))
     return { kind: 'blocked', by: `the client token of ${resource.nativeId}, which is not the recorded one` }
-  return found.existence === 'gone' ? { kind: 'gone', requestId: null } : null
+  return found.existence === 'gone' ? { kind: 'gone', requestId: null, request: 'none' } : null
 }
 
 /** EC2 confirms the id of a deleted key pair. moto does not, and deletes only by name, which is unique to the attempt. */
@@ -57,12 +58,15 @@ export const removeResource = async (account: Account, resource: ResourceIdentit
   if (settled) return settled
   const { action, input } = deletions[kind]
   try {
-    const { $metadata, KeyPairId } = await ec2.send(action as 'DeleteKeyPair', input(resource.immutableId), context)
+    const answer = await ec2.send(action as 'DeleteKeyPair', input(resource.immutableId), context)
+    const { $metadata, KeyPairId } = answer
+    const before = (answer as TerminateInstancesResult).TerminatingInstances?.[0]?.PreviousState?.Name
+    const wasEnding = before === 'shutting-down' || before === 'terminated'
     if (kind === 'key-pair' && KeyPairId === undefined) await deleteByName(ec2, resource.immutableId, context)
     const isImmediate = kind === 'key-pair' || kind === 'elastic-ip' || kind === 'network-interface'
-    return { kind: isImmediate ? 'gone' : 'accepted', requestId: $metadata.requestId ?? null }
+    return { kind: isImmediate ? 'gone' : 'accepted', requestId: $metadata.requestId ?? null, ...(wasEnding && { request: 'redundant' }) }
   } catch (error) {
-    if (kind !== 'instance' && hasCode(error, /\.NotFound$/)) return { kind: 'gone', requestId: null }
+    if (kind !== 'instance' && hasCode(error, /\.NotFound$/)) return { kind: 'gone', requestId: null, request: 'redundant' }
     if (hasCode(error, /^OperationNotPermitted$/)) return { kind: 'blocked', by: `a protection setting (${errorText(error)})` }
     if (hasCode(error, /InUse$|^Incorrect\w*State$/)) return { kind: 'retryLater', why: errorText(error), afterSeconds: 15 }
     throw error

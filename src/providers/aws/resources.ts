@@ -4,7 +4,7 @@ import type { GuardState } from '../../model/direct/guard-files.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import type { Topology } from '../../model/removal/topology.ts'
 import { failedReadiness } from '../cloud/errors.ts'
-import { backstopOf } from '../cloud/guest-tags.ts'
+import { backstopFields } from '../cloud/guest-tags.ts'
 import type { Page } from '../cloud/pages.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import { workFolder } from '../cloud/user-data.ts'
@@ -27,7 +27,7 @@ export const topology: Topology = {
 
 /** The client token of an attempt's instance and the name of its key pair. Neither can be edited, and a copy gets its own. */
 export const tokenName = (attemptToken: string): string => `leasehold-${attemptToken}`
-const tokenIn = (name: string | undefined): string | null => /^leasehold-(.+)$/.exec(name ?? '')?.[1] ?? null
+export const tokenIn = (name: string | undefined): string | null => /^leasehold-(.+)$/.exec(name ?? '')?.[1] ?? null
 
 export const tagList = (tags: Readonly<Tags>): Sdk.Tag[] => Object.entries(tags).map(([Key, Value]) => ({ Key, Value }))
 export const tagMap = (tags: Sdk.Tag[] = []): Tags => Object.fromEntries(tags.map(({ Key = '', Value = '' }) => [Key, Value]))
@@ -112,6 +112,7 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
   const host = connectById ? instance.InstanceId : privateAddress ? instance.PrivateIpAddress : instance.PublicIpAddress
   const readiness = state === 'running' ? (host ? 'ready' : 'starting') : state === 'pending' ? 'starting' : 'failed'
   const endReason = readiness === 'failed' ? endReasonOf(instance) : null
+  const guard = guardOf(instance, state)
   const { found } = describe(ec2, 'instance', {
     id: instance.InstanceId,
     tags: instance.Tags,
@@ -124,7 +125,7 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
     launchedAt: (primary?.Attachment?.AttachTime ?? instance.LaunchTime)?.getTime() ?? null,
     ...(power === undefined ? {} : { power }),
     readiness,
-    backstopAt: backstopOf(tagMap(instance.Tags), instance.LaunchTime?.getTime() ?? null),
+    ...backstopFields(tagMap(instance.Tags), instance.LaunchTime?.getTime() ?? null),
     choice: {
       type: instance.InstanceType ?? '',
       ...(instance.InstanceLifecycle === 'spot' ? { market: 'spot', zone: instance.Placement?.AvailabilityZone ?? '' } : {}),
@@ -132,7 +133,7 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
     ...(readiness === 'failed' ? failedReadiness(bootFailureOf(instance) ?? { why: `the instance is ${state}` }) : {}),
     ...(endReason === null ? {} : { endReason }),
     ...(host ? { address: { host, port: 22, ...login } } : {}),
-    ...(isDirect(tagMap(instance.Tags)) ? { guard: guardOf(instance, state) } : {}),
+    ...(isDirect(tagMap(instance.Tags)) ? { guard } : guard.kind === 'unarmed' && { backstopLost: guard.why }),
   })
   return { found, instance }
 }

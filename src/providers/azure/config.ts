@@ -64,7 +64,7 @@ const resourceId = (prefix: string, type: string, what: string): Format => [
   `the resource id of ${what}`,
 ]
 const regional = (type: string, what: string): Format => resourceId(String.raw`[a-z\d]*`, `Microsoft\\.Network/${type}`, what)
-const region: Format = [/^[a-z][a-z\d]+$/, 'a region name such as westeurope']
+const region: Format = [/^[a-z][a-z\d]+$/, 'a region name such as swedencentral']
 export const subscriptionFormat: Format = [/^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i, 'a subscription id']
 export const imageFormat: Format = [
   new RegExp(String.raw`^(?:ubuntu-2[24]\.04|[\w.-]+(?::[\w.-]+){3}|${inGroup}/Microsoft\.Compute/[\w./-]+)$`, 'i'),

@@ -128,6 +128,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     async scope(given, context) {
       const arm = open(given, context)
       const key = `${arm.config.endpoint} ${arm.scope}`
+      if (context.isFresh) confirmed.delete(key)
       const description = confirmed.get(key) ?? (await identify(arm))
       confirmed.set(key, description)
       return { kind: 'known', scope: arm.scope, description }

@@ -15,13 +15,19 @@ const isBusy = (error: unknown): boolean =>
 
 export const removeResource = async (arm: Arm, identity: ResourceIdentity): Promise<RemoveOutcome> => {
   const exact = await readExact(arm, identity)
-  if (exact.is === 'absent') return { kind: 'gone', requestId: null }
+  if (exact.is === 'absent') return { kind: 'gone', requestId: null, request: 'none' }
   if (exact.is === 'replaced') return { kind: 'blocked', by: `a different resource with its name: ${exact.why}` }
   try {
     const { operation } = await arm.send('delete', exact.id)
-    return { kind: 'accepted', requestId: null, ...(operation === undefined ? {} : { operation }) }
+    const wasEnding = exact.resource.properties.provisioningState === 'Deleting'
+    return {
+      kind: 'accepted',
+      requestId: null,
+      ...(wasEnding && { request: 'redundant' }),
+      ...(operation === undefined ? {} : { operation }),
+    }
   } catch (error) {
-    if (isNotFound(error, exact.id)) return { kind: 'gone', requestId: null }
+    if (isNotFound(error, exact.id)) return { kind: 'gone', requestId: null, request: 'redundant' }
     if (hasCode(error, /^ScopeLocked$/)) return { kind: 'blocked', by: `a resource lock (${errorText(error)})` }
     if (isBusy(error)) return { kind: 'retryLater', why: errorText(error), afterSeconds: 15 }
     throw error

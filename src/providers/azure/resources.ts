@@ -1,7 +1,7 @@
 /** The four members of a lease: their names, and what Azure's description of each means to the engine. */
 import { isDirect } from '../../model/direct/labels.ts'
 import type { Topology } from '../../model/removal/topology.ts'
-import { backstopOf } from '../cloud/guest-tags.ts'
+import { backstopFields } from '../cloud/guest-tags.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import type { ListedResource } from '../contract.ts'
 import type { Arm } from './client.ts'
@@ -206,7 +206,7 @@ export const describe = (arm: Arm, kind: Kind, resource: ArmResource): ListedRes
     name: tags[nameTag] ?? name,
     createdAt: Date.parse(timeCreated ?? '') || null,
     ...(size ? { choice: { type: size, ...(resource.properties['priority'] === 'Spot' ? { market: 'spot' } : {}) } } : {}),
-    ...(kind === 'vm' ? { backstopAt: backstopOf(tags, Date.parse(timeCreated ?? '') || null) } : {}),
+    ...(kind === 'vm' ? backstopFields(tags, Date.parse(timeCreated ?? '') || null) : {}),
     fixedAttemptToken: parsed?.token ?? null,
     providerState,
     existence: going ? 'going' : 'exists',

@@ -1,5 +1,7 @@
 /** The tags that a cloud machine reads about itself. `guest-script.ts` is their reader. */
+import { isDirect } from '../../model/direct/labels.ts'
 import { labelTime } from '../../model/labels/index.ts'
+import type { FoundResource } from '../contract.ts'
 
 type Tags = Record<string, string>
 
@@ -58,3 +60,9 @@ export const guardTags = (labels: Readonly<Tags>, nowMs: number): Tags => ({ ...
 
 /** Write this as soon as the machine's id is known. A copy of the machine, which inherits user data and tags, then never ends itself. */
 export const machineTags = (id: string): Tags => ({ [guestTag.machine]: id })
+
+/** The fields with which a read reports a machine's backstop. A direct box has a guard instead. */
+export const backstopFields = (tags: Readonly<Tags>, createdAt: number | null): Pick<FoundResource, 'backstopAt' | 'backstopLost'> => {
+  const isLost = !isDirect(tags) && backstopOf(tags, 0) === undefined
+  return { backstopAt: backstopOf(tags, createdAt), ...(isLost && { backstopLost: `its ${guestTag.backstop}* tag is missing or invalid` }) }
+}

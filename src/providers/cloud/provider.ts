@@ -1,7 +1,7 @@
 /** What every cloud's `index.ts` needs: one client for each backend, and outcomes instead of exceptions. */
 import { errorText } from '../../lib/redact.ts'
 import { ConfigError, type Provider, type Rated, type Timing } from '../contract.ts'
-import { rated, removalFailure } from './errors.ts'
+import { isFailure, rated, removalFailure } from './errors.ts'
 import { slowestTiming } from './timing.ts'
 
 export interface Backends<Settings, Client> {
@@ -34,6 +34,7 @@ export const cloudBackends = <Settings extends Required<Timing>, Client>(
   return { timing, configOf: (given) => backendOf(given).config, clientOf: (given) => backendOf(given).client }
 }
 
+const denied = (error: unknown): { denied?: string } => (isFailure(error, 'denied') ? { denied: error.action } : {})
 const unknown = (error: unknown): Rated & { kind: 'unknown'; error: string } => ({
   kind: 'unknown',
   error: errorText(error),
@@ -57,11 +58,11 @@ const failures: { [Name in keyof Provider]?: (error: unknown) => OutcomeOf<Provi
     throw new ConfigError(errorText(error))
   },
   scope: unknown,
-  read: unknown,
+  read: (error) => ({ ...unknown(error), ...denied(error) }),
   poll: unknown,
   relabel: unknown,
   find: incomplete,
-  inspect: incomplete,
+  inspect: (error) => ({ ...incomplete(error), ...denied(error) }),
   remove: removalFailure,
   refreshAccess: (error) => ({ warning: errorText(error), ...rated(error) }),
   grant: onlyThrottled,

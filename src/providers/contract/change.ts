@@ -12,7 +12,16 @@ export interface Precondition {
   along?: readonly { nativeId: string; version: string }[]
 }
 
+/** Set these if the resource was already gone or being deleted, so that the receipt does not credit this call with its deletion. */
+export interface AlreadyEnding {
+  /** `none`: no delete request was sent. `redundant`: one was sent, and changed nothing. */
+  request?: 'none' | 'redundant'
+  /** The service's reason for the end, if it gives one. */
+  why?: string
+}
+
 export type RemoveOutcome = Rated &
+  AlreadyEnding &
   (
     | /** In progress. The engine reads the resource until it is absent, and polls `operation` if there is one. */
       { kind: 'accepted'; requestId: string | null; operation?: string }

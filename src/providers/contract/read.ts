@@ -33,7 +33,8 @@ export type ReadOutcome = Rated &
       }
     /** What exists does not match the identity. `isOriginalGone`: another immutable id has the name, and resources cannot be renamed. */
     | { kind: 'replaced'; why: string; isOriginalGone?: boolean }
-    | { kind: 'unknown'; error: string }
+    /** `denied` names the missing permission, if that is the cause. */
+    | { kind: 'unknown'; error: string; denied?: string }
   )
 
 /** Identifies a group: the resources that one attempt created. */
@@ -43,13 +44,15 @@ export interface InspectRequest {
   attemptToken: string
   /** The members that the attempt recorded or a sweep saw. */
   known: readonly ResourceIdentity[]
+  /** The kinds of the companions that the attempt recorded, if its create is known to have reached the machine. */
+  recordedKinds?: readonly string[] | undefined
 }
 
 export type InspectOutcome = Rated &
   (
     | /** Every member that exists, with its labels and attachments. */
       { kind: 'complete'; members: FoundResource[] }
-    | { kind: 'incomplete'; why: string }
+    | { kind: 'incomplete'; why: string; denied?: string }
   )
 
 /** A resource in a listing. List everything with a ref tag, even a malformed one. */

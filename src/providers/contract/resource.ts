@@ -108,6 +108,8 @@ export interface FoundResource {
   readinessRetry?: NonNullable<BootFailure['retry']>
   /** Of a machine that is stopping, stopped or `going`: the reason, only if the service itself ended it, as with spot. */
   endReason?: string
+  /** Of a machine that still exists, but can neither run again nor give up its files: why. A coordinator then fails its lease. */
+  ended?: string
   /** Of a machine of an `ssh` or `exec` provider, which is not ready without one. */
   address?: Address
   /** Of a dedicated host: why it is not free, such as an instance on it. */
@@ -139,6 +141,10 @@ export interface FoundResource {
   power?: 'running' | 'stopped'
   /** Of a machine: when its newest backstop fires, in ms, if it has one. */
   backstopAt?: number | undefined
+  /** Of a machine that is no direct box: why its backstop cannot fire although it runs, such as a removed tag. */
+  backstopLost?: string
+  /** From `readUnlisted`: Leasehold created it for all boxes, and never deletes it. */
+  isShared?: true
   /** In ms; null if the service does not report it. */
   createdAt?: number | null
   /** Of a machine: when it was first launched, in ms. A restart does not change it. */

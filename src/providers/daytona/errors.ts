@@ -1,7 +1,8 @@
 /** Classifies Daytona's error responses. They have no documented codes, so the status and the message decide. */
 import { CloudError, type Failure } from '../cloud/errors.ts'
 
-export const keyAdvice = 'Create an API key with write:sandboxes and delete:sandboxes in the Daytona dashboard'
+export const keyAdvice =
+  'Create an API key with write:sandboxes and delete:sandboxes in the Daytona dashboard for v0 (app.daytona.io), because most v2 keys do not work with the v0 API'
 
 /** @param message must not contain the API key */
 export const daytonaError = (status: number, message: string, permission: string, retryAfterMs: number | null): CloudError => {

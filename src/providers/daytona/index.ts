@@ -4,7 +4,7 @@ import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
 import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { createRefresh } from './access.ts'
-import { connect, type Daytona } from './client.ts'
+import { connect, type Daytona, describeKey } from './client.ts'
 import { defaultTiming, fallbackRegion, parseDaytonaConfig } from './config.ts'
 import { choicesOf, createSandbox, placementsOf } from './create.ts'
 import { checkBackend } from './doctor.ts'
@@ -25,6 +25,7 @@ export const createDaytonaProvider = (): Provider => {
     kinds: [kind],
     locations: [fallbackRegion],
     backstop: 'destroys',
+    backstopEndsStopped: true,
     exec: true,
     runsSetup: true,
     createIsRepeatable: true,
@@ -35,7 +36,8 @@ export const createDaytonaProvider = (): Provider => {
     parseConfig: (given) => withoutDefaults(configOf(given)),
     locationsOf: (given) => configOf(given).regions,
     async scope(given, context) {
-      const { scope } = await open(given, context)
+      const { scope, send } = await open(given, context)
+      if (context.isFresh) await describeKey(send)
       return { kind: 'known', scope, description: scope.replace('daytona:', 'Daytona organization ') }
     },
     doctor: (given, context) => checkBackend(() => open(given, context)),

@@ -19,13 +19,13 @@ const awaitsListing = async (daytona: Daytona, { id, createdAt = '' }: Described
 
 export const removeSandbox = async (daytona: Daytona, resource: ResourceIdentity): Promise<RemoveOutcome> => {
   const seen = await locate(daytona, resource)
-  if (seen.kind === 'absent') return { kind: 'gone', requestId: null }
+  if (seen.kind === 'absent') return { kind: 'gone', requestId: null, request: 'none' }
   if (seen.kind === 'replaced') return { kind: 'blocked', by: `a different identity: ${seen.why}` }
   const { sandbox } = seen
   if (tokenOf(sandbox) === null) return { kind: 'blocked', by: `the name ${sandbox.name}, which Leasehold did not give it` }
   if (deletionFailed(sandbox))
     return { kind: 'blocked', by: `a deletion that failed in Daytona (${sandbox.errorReason ?? 'no reason given'}); ask Daytona's support` }
-  if (isGoing(sandbox)) return accepted
+  if (isGoing(sandbox)) return { ...accepted, request: 'none' }
   if (seen.kind === 'onlyListed') return wait('the sandbox cannot be read, but Daytona still lists it')
   if (await awaitsListing(daytona, sandbox)) return wait('Daytona does not list the new sandbox yet')
   try {
@@ -40,7 +40,7 @@ export const removeSandbox = async (daytona: Daytona, resource: ResourceIdentity
     // The request may have arrived although its answer did not.
     const after = await get(daytona, sandbox.id)
     if (after && !isGoing(after)) throw error
-    return wait('the deletion has started, but its answer was lost')
+    return accepted
   }
 }
 

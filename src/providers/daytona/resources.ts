@@ -80,6 +80,6 @@ export const describe = ({ config }: Daytona, sandbox: Described): ListedResourc
     ...(state === 'build_failed' ? { readinessCode: 'image_pull_failed', readinessRetry: 'never' } : {}),
     // A new token revokes the previous one, so only `refreshAccess` asks for one.
     address: { target: { id }, expiresAt: new Date(0).toISOString(), folder: config.folder },
-    ...(isDirect(labels) ? { guard: guardOf(sandbox, labels) } : {}),
+    ...(isDirect(labels) ? { guard: guardOf(sandbox, labels) } : !sandbox.autoDestroyAt && { backstopLost: 'the sandbox has no TTL' }),
   }
 }

@@ -214,7 +214,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       try {
         const { api, config } = open(given)
         const located = await locate(api, resource, signal)
-        if (located.kind === 'absent') return { kind: 'gone', requestId: null }
+        if (located.kind === 'absent') return { kind: 'gone', requestId: null, request: 'none' }
         if (located.kind === 'replaced') return { kind: 'blocked', by: located.why }
         if (located.kind === 'unknown') return located
         return await removeBox(api, located.box, config.graceSeconds, signal)

@@ -70,6 +70,7 @@ export const createGcpProvider = (): Provider => {
     completeConfig,
     locationsOf: (given) => regionsOf(configOf(given)),
     async scope(given, context) {
+      if (context.isFresh) projects.delete(clientOf(given))
       const id = await projectOf(given, context)
       return { kind: 'known', scope: `gcp:${id}` as ScopeId, description: `Google Cloud project ${id}` }
     },

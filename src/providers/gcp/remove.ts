@@ -12,7 +12,7 @@ export const manualRemoval = (resource: ResourceIdentity): string =>
 export const removeResource = async (gcp: Gcp, resource: ResourceIdentity, context: CallContext): Promise<RemoveOutcome> => {
   const place = locate(gcp, resource)
   const item = await get(gcp, place, context)
-  if (!item) return { kind: 'gone', requestId: null }
+  if (!item) return { kind: 'gone', requestId: null, request: 'none' }
   if (renamed(resource, item) !== null || describe(gcp, place.kind, item).fixedAttemptToken === null)
     return { kind: 'blocked', by: `the name ${item.name}, which is not the one that Leasehold gave it` }
   if (item.deletionProtection) return { kind: 'blocked', by: 'its deletion protection' }
@@ -23,7 +23,9 @@ export const removeResource = async (gcp: Gcp, resource: ResourceIdentity, conte
       { permission: `compute.${place.kind}s.delete`, method: 'DELETE', path: place.path },
       context,
     )
-    return started ? { kind: 'accepted', requestId: started.name, operation: started.name } : { kind: 'gone', requestId: null }
+    return started
+      ? { kind: 'accepted', requestId: started.name, operation: started.name }
+      : { kind: 'gone', requestId: null, request: 'redundant' }
   } catch (error) {
     if (hasCode(error, /^resource(?:NotReady|InUseByAnotherResource)$/))
       return { kind: 'retryLater', why: errorText(error), afterSeconds: 15 }

@@ -120,6 +120,7 @@ export const describe = (gcp: Gcp, kind: Kind, item: Described): ListedResource 
     name: (fixedAttemptToken !== null && item.description) || name,
     createdAt,
     ...(runMs && startedAt ? { backstopAt: startedAt + runMs } : {}),
+    ...(kind === 'instance' && runMs === 0 && !isDirect(labels) && { backstopLost: 'it has no maximum run duration' }),
     ...(item.machineType
       ? { choice: { type: lastPart(item.machineType), zone, ...(scheduling?.provisioningModel === 'SPOT' ? { market: 'spot' } : {}) } }
       : {}),

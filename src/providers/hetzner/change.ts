@@ -23,7 +23,7 @@ export const removeResource = async (project: Project, resource: ResourceIdentit
   const { kind, id } = locate(project, resource)
   // The engine has just read the resource, so this check usually needs no request.
   const item = lookups.latest(kind, id) ?? (await get(api, kind, id, context))
-  if (!item) return { kind: 'gone', requestId: null }
+  if (!item) return { kind: 'gone', requestId: null, request: 'none' }
   if (!matches(project, kind, item, resource)) {
     lookups.changed(kind, id)
     return { kind: 'blocked', by: `the attempt label or location of ${resource.nativeId}, which is not the recorded one` }
@@ -38,10 +38,10 @@ export const removeResource = async (project: Project, resource: ResourceIdentit
     }
     if (!action) return { kind: 'accepted', requestId: null }
     lookups.deleting(id, action.id)
-    return accepted(action)
+    return { ...accepted(action), ...(item.status === 'deleting' && { request: 'redundant' }) }
   } catch (error) {
     lookups.changed(kind, id)
-    if (hasCode(error, /^not_found$/)) return { kind: 'gone', requestId: null }
+    if (hasCode(error, /^not_found$/)) return { kind: 'gone', requestId: null, request: 'redundant' }
     if (hasCode(error, /^protected$/)) return { kind: 'blocked', by: 'its delete protection' }
     if (hasCode(error, /^(?:locked|conflict|must_be_unassigned)$/)) return { kind: 'retryLater', why: errorText(error), afterSeconds: 15 }
     throw error

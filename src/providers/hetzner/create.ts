@@ -42,7 +42,7 @@ export const createServer = async (open: OpenProject, request: CreateRequest, gi
     // The key only keeps Hetzner from setting a root password, and its private half is discarded. The holder's key is in the user data:
     // a project can store each public key once, and leases may share one.
     await companion('ssh-key', { public_key: sshKeyPair(randomBytes(32)).publicKey })
-    const ipv4 = await companion('primary-ip', { type: 'ipv4', location, assignee_type: 'server', auto_delete: true })
+    const ipv4 = await companion('primary-ip', { type: 'ipv4', location, auto_delete: true })
     project.lookups.addressNames.set(ipv4, common.name)
     const body = {
       ...common,

@@ -39,7 +39,7 @@ export const createHetznerProvider = (transport: Transport = outboundFetch): Pro
     },
     locationsOf: (given) => configOf(given).regions,
     async scope(given, context) {
-      const { scope, marker } = await clientOf(given)(context, context.isNewBackend && 'mark')
+      const { scope, marker } = await clientOf(given)(context, context.isNewBackend ? 'mark' : context.isFresh && 'fresh')
       const description = `Hetzner Cloud project whose firewall ${markerName} is ${marker ?? 'missing'}`
       return { kind: 'known', scope, description, ...(marker === null ? { advice: missingMarker() } : {}) }
     },

@@ -21,11 +21,7 @@ export const statusError = (status: number, { reason, message, details }: Status
   // Concurrent creates conflict on the usage of a ResourceQuota, and nothing is created then.
   if (status === 429 || (reason === 'Conflict' && details?.kind === 'resourcequotas')) return error('throttled', 'TooManyRequests', failed)
   if (status === 404 && details?.kind === 'namespaces')
-    return error(
-      'refused',
-      'namespace_missing',
-      `namespace ${namespace} does not exist. Create it or choose another, then add a new backend for it`,
-    )
+    return error('refused', 'namespace_missing', `namespace ${namespace} does not exist. For new boxes, create it or choose another`)
   if (details?.causes?.some((cause) => cause.reason === 'NamespaceTerminating'))
     return error('refused', 'namespace_missing', `namespace ${namespace} is being deleted. Add a backend for another namespace`)
   if (status === 410) return error('refused', 'Expired', `${action} failed: the continue token expired. The next sweep lists again`)

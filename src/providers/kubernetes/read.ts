@@ -119,13 +119,13 @@ export const findPods = async (cluster: Cluster, ref: string, attemptToken: stri
   return [...new Map(found.map((one) => [one.resource.immutableId, one])).values()]
 }
 
-/** The members are the objects with the attempt's names. A kind that the backend does not create is read only if a member of it is known. */
+/** The members are the objects with the attempt's names. Only the kinds that the attempt could have created are read. */
 export const inspectGroup = async (
   cluster: Cluster,
   config: KubernetesConfig,
-  { ref, attemptToken, known }: Contract.InspectRequest,
+  { ref, attemptToken, known, recordedKinds = companionsOf(config) }: Contract.InspectRequest,
 ): Promise<Contract.FoundResource[]> => {
-  const wanted = kinds.filter((kind) => kind === 'pod' || companionsOf(config).includes(kind) || known.some((one) => one.kind === kind))
+  const wanted = kinds.filter((kind) => kind === 'pod' || recordedKinds.includes(kind) || known.some((one) => one.kind === kind))
   const read = await Promise.all(
     wanted.map(async (kind) => ({ kind, object: await getObject(cluster, kind, nameOf(kind, ref, attemptToken)) })),
   )

@@ -1,10 +1,10 @@
 /** Deletes one object, with its UID and resourceVersion as preconditions. */
 import { hasCode, isFailure } from '../cloud/errors.ts'
-import type { OperationOutcome, Precondition, RemoveOutcome, ResourceIdentity } from '../contract.ts'
+import type { AlreadyEnding, OperationOutcome, Precondition, RemoveOutcome, ResourceIdentity } from '../contract.ts'
 import type { Cluster } from './client.ts'
 import type { KubernetesConfig } from './config.ts'
 import { readExact } from './read.ts'
-import { companionsOf, describe, type KubeObject } from './resources.ts'
+import { companionsOf, describe, whyDown, type KubeObject } from './resources.ts'
 
 const accepted: RemoveOutcome = { kind: 'accepted', requestId: null, operation: 'delete' }
 
@@ -39,11 +39,15 @@ export const removeObject = async (
     const exact = await readExact(cluster, identity).catch((error: unknown) => {
       throw isFailure(error, 'denied') ? new Error(error.message) : error
     })
-    if (exact.is === 'absent') return { kind: 'gone', requestId: null }
+    // After a request whose response was lost, the deletion is this call's own.
+    const outside: AlreadyEnding = unanswered ? {} : { request: left === tries ? 'none' : 'redundant' }
+    if (exact.is === 'absent') return { kind: 'gone', requestId: null, ...outside }
     if (exact.is === 'replaced') return { kind: 'blocked', by: `a different object with its name: ${exact.why}` }
     const { kind, object } = exact
     const { name, uid, resourceVersion, deletionTimestamp } = object.metadata
-    if (deletionTimestamp) return terminating(object, cluster.serverTime(), config.stuckSeconds)
+    const why = kind === 'pod' && !unanswered ? whyDown(object) : null
+    if (deletionTimestamp)
+      return { ...terminating(object, cluster.serverTime(), config.stuckSeconds), ...outside, ...(why !== null && { why }) }
     if (unanswered) throw unanswered
     if (version !== undefined && version !== describe(identity.scope, kind, object).version)
       return { kind: 'changed', why: `the labels or owners of ${kind} ${name} have changed` }

@@ -5,7 +5,7 @@ import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { explicitKeepLabels } from '../../model/keeping/explicit-label.ts'
 import type { Topology } from '../../model/removal/topology.ts'
-import { backstopOf } from '../cloud/guest-tags.ts'
+import { backstopFields } from '../cloud/guest-tags.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import type { ListedResource } from '../contract.ts'
 import { location, type KubernetesConfig } from './config.ts'
@@ -80,6 +80,7 @@ export const describe = (scope: ScopeId, kind: Kind, object: KubeObject): Listed
   const { name, uid, labels: tags = {}, annotations, ownerReferences = [], creationTimestamp, deletionTimestamp } = object.metadata
   const parsed = parseName(kind, name)
   const labels = labelsOf(tags)
+  const ended = kind === 'pod' ? whyDown(object) : null
   const attachedTo = ownerReferences.map((owner) =>
     kind !== 'pod' && owner.kind === 'Pod' && owner.name === parsed?.pod ? owner.name : `${owner.kind}/${owner.name}`,
   )
@@ -92,7 +93,8 @@ export const describe = (scope: ScopeId, kind: Kind, object: KubeObject): Listed
     annotations: keepAnnotations,
     name: annotations?.[nameAnnotation] ?? name,
     createdAt: Date.parse(creationTimestamp ?? '') || null,
-    backstopAt: backstopOf(tags, Date.parse(creationTimestamp ?? '') || null),
+    ...(kind === 'pod' && backstopFields(tags, Date.parse(creationTimestamp ?? '') || null)),
+    ...(ended !== null && { ended }),
     fixedAttemptToken: parsed?.token ?? null,
     providerState: deletionTimestamp ? 'Terminating' : (object.status?.phase ?? 'Active'),
     existence: deletionTimestamp ? 'going' : 'exists',

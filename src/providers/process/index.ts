@@ -132,7 +132,7 @@ export const createProcessProvider = ({ dataFolder, installation, environment }:
       if (signal.aborted) return { kind: 'retryLater', why: 'the call was aborted before any change', afterSeconds: null }
       try {
         const located = await locate(dataFolder, { scope: scopeHere() }, resource)
-        if (located.kind === 'absent') return { kind: 'gone', requestId: null }
+        if (located.kind === 'absent') return { kind: 'gone', requestId: null, request: 'none' }
         if (located.kind === 'replaced') return { kind: 'blocked', by: located.why }
         if (located.kind === 'unknown') return located
         return await removeBox(dataFolder, located.box, configOf(config).graceSeconds, signal)

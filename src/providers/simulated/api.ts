@@ -34,6 +34,8 @@ export const ratedBy = (error: unknown): Rated =>
     ? { rate: { throttled: true, retryAfterMs: error.failure.retryAfterMs, limit: null, remaining: null, resetMs: null } }
     : {}
 
+export const deniedBy = ({ failure }: CloudError): { denied?: string } => (failure.kind === 'denied' ? { denied: failure.permission } : {})
+
 /** The faults that the operation itself must apply. */
 export interface Deed {
   /** The operation takes effect after this delay, even if its caller has left. */

@@ -2,7 +2,7 @@
 import type { Topology } from '../../model/removal/topology.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { InspectOutcome, InspectRequest } from '../contract.ts'
-import { type Client, CloudError, type Failure, ratedBy, request } from './api.ts'
+import { type Client, CloudError, type Failure, ratedBy, request, deniedBy } from './api.ts'
 import type { Listed, Neighbour } from './cloud.ts'
 import type { SimulatedConfig } from './config.ts'
 import { listedOf } from './found.ts'
@@ -94,7 +94,7 @@ export const inspectGroup = async (
     if (![ownerKind, ...companions].every((kind) => seen.has(kind))) await follow(await listed(client, group, config, signal))
   } catch (error) {
     if (!(error instanceof CloudError)) throw error
-    return { kind: 'incomplete', why: error.message, ...ratedBy(error) }
+    return { kind: 'incomplete', why: error.message, ...ratedBy(error), ...deniedBy(error) }
   }
   return { kind: 'complete', members: [...found.values()].map((look) => listedOf(look, scope, config)) }
 }

@@ -1,7 +1,7 @@
 /** One resource by its recorded identity: read, and removed. */
 import type { ScopeId } from '../../model/ids.ts'
 import type { Precondition, ReadOutcome, RemoveOutcome, ResourceIdentity } from '../contract.ts'
-import { type Client, CloudError, ratedBy, request } from './api.ts'
+import { type Client, CloudError, deniedBy, ratedBy, request } from './api.ts'
 import type { SimulatedConfig } from './config.ts'
 import { listedOf } from './found.ts'
 import { type Resource, parseId } from './resource.ts'
@@ -59,7 +59,7 @@ export const readResource = async (
     )
   } catch (error) {
     if (!(error instanceof CloudError)) throw error
-    return { kind: 'unknown', error: error.message, ...ratedBy(error) }
+    return { kind: 'unknown', error: error.message, ...ratedBy(error), ...deniedBy(error) }
   }
 }
 
@@ -94,13 +94,13 @@ export const removeResource = async (
         const ending = client.cloud.end(target.id, { delayMs, durationMs, ...(version === undefined ? {} : { version }) })
         switch (ending.kind) {
           case 'absent':
-            return { kind: 'gone', requestId: null }
+            return { kind: 'gone', requestId: null, request: 'redundant' }
           case 'blocked':
             return ending
           case 'changed':
             return { kind: 'changed', why: `${target.id} has changed to version ${ending.version}` }
           case 'accepted':
-            return { kind: 'accepted', requestId: ending.requestId }
+            return { kind: 'accepted', requestId: ending.requestId, ...(now && states[now.state] === 'going' && { request: 'redundant' }) }
           case 'ended':
             return { kind: 'gone', requestId: ending.requestId }
         }

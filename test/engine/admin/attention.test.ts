@@ -101,7 +101,7 @@ eachStore('problems that need attention', (open) => {
   })
 
   it('findings that need manual review are separated from those that resolve with time', async () => {
-    const w = await world()
+    const w = await world({ mode: 'delete' })
     const { box } = await w.orphan()
     await w.sweep()
     expect(await status(w)).toMatchObject({ findingsByCode: { orphan: 1 }, forPerson: [], counts: { findings: 1 } })

@@ -125,6 +125,7 @@ eachStore('the evidence of an explanation', (open) => {
     expect((await ask(w, key)).heldBack[0]).toEqual({
       what: `hold ${hold.id} on box record ${lease.instanceID}: looking (by root)`,
       until: hold.until,
+      kind: 'hold',
     })
     await w.sweep()
     expect(await ask(w, key)).toMatchObject({ verdict: 'protected', heldBack: [{ until: hold.until }] })

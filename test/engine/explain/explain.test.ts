@@ -208,8 +208,8 @@ eachStore('explain', (open) => {
     const view = await ask(w, lease.id)
     expect(view.verdict).toBe('held')
     expect(view.heldBack).toEqual([
-      { what: mentions('freeze', 'all scopes', 'an outage'), until: null },
-      { what: mentions(hold.id, lease.id, 'looking into it'), until: hold.until },
+      { what: mentions('freeze', 'all scopes', 'an outage'), until: null, kind: 'freeze' },
+      { what: mentions(hold.id, lease.id, 'looking into it'), until: hold.until, kind: 'hold' },
     ])
     expect(await ask(w, hold.id)).toMatchObject({
       type: 'hold',

@@ -42,7 +42,7 @@ eachStore('explain a resource that a sweep classified', (open) => {
     w.settings.mode = 'delete'
     expect((await ask(w, key)).heldBack).toHaveLength(1)
     await addFreeze(w.engine.context, root, { reason: 'wait' })
-    expect((await ask(w, key)).heldBack[0]).toEqual({ what: 'freeze of all scopes: wait (by root)', until: null })
+    expect((await ask(w, key)).heldBack[0]).toEqual({ what: 'freeze of all scopes: wait (by root)', until: null, kind: 'freeze' })
   })
 
   it('an orphan beyond the limits waits for approval, and its plan is explained by id', async () => {

@@ -10,6 +10,8 @@ export const otherSubjects = [
   /^\S*(serve|settings|repo\/|init|login-file|installation|restore|audit|hosts|project|limit-gaps|simulate|session)/,
   /^cli\/(login|doctor|fleet|freeze)\.ts|^model\/cost|leasehold (serve|backend (add|list)|fleet|admin (installation|hosts|audit))/,
   /^engine\/explain\/records|a change to its fleet|leasehold plans/,
+  // Changes outside Leasehold, whose advice the `outside` tests follow
+  /^model\/leaving\.ts|--new-account|leasehold backend remove|lost-backstops|shows each next step/,
   // No suggestions
   /^(cli\/support\/advice|model\/explain\/next-step)|leasehold guard:|a "leasehold run" on|cleanup" leaves it/,
   // Help and syntax, which are printed before any lease is known

@@ -128,8 +128,14 @@ describe('absence', () => {
     expect((await read(resource)).kind).toBe('absent')
   })
 
+  it('is credited to a delete whose answer was lost once a read shows its effect, but not to the next', async () => {
+    const resource = await make()
+    daytona.inject(({ method }) => method === 'DELETE' && 'lose-answer')
+    const { kind, request } = await remove(resource)
+    expect([kind, request, (await remove(resource)).request]).toEqual(['accepted', undefined, 'none'])
+  })
+
   it.each([
-    ['a lost answer', 'lose-answer', 'notBefore'],
     ['a state change', refusal(409, 'Sandbox state change in progress'), 'notBefore'],
     ['a server error that deleted nothing', refusal(500, 'Internal error'), 'unknown'],
   ])('is not claimed by a delete after %s', async (_, fault, kind) => {

@@ -68,7 +68,9 @@ export const correctedRegion = (region: string, moto: Send, instances: Map<strin
     // moto fails on a second termination, and keeps an Elastic IP associated with a terminated instance.
     async TerminateInstances(params) {
       const ids = listOf(params, 'InstanceId')
-      if (ids.every((id) => instances.get(id)?.terminated)) return reply('TerminateInstances', '')
+      const states = ids.map((id) => `<item><instanceId>${id}</instanceId><previousState><name>terminated</name></previousState></item>`)
+      if (ids.every((id) => instances.get(id)?.terminated))
+        return reply('TerminateInstances', `<instancesSet>${states.join('')}</instancesSet>`)
       const addresses = itemsOf((await call('DescribeAddresses')).body, 'addressesSet')
       const answer = await moto(params)
       if (answer.status !== 200) return answer

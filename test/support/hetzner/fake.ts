@@ -65,7 +65,15 @@ export const fakeProject = () => {
     return action
   }
   const newIp = (fields) =>
-    add('primary_ips', { ip: '127.0.0.1', blocked: false, dns_ptr: [], protection: { delete: false }, assignee_id: null, ...fields })
+    add('primary_ips', {
+      ip: '127.0.0.1',
+      blocked: false,
+      dns_ptr: [],
+      protection: { delete: false },
+      assignee_type: 'server',
+      assignee_id: null,
+      ...fields,
+    })
   const drop = (server) => {
     held.servers.delete(server.id)
     for (const ip of [server.public_net.ipv4, server.public_net.ipv6].flatMap((one) => held.primary_ips.get(one?.id) ?? []))

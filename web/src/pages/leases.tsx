@@ -10,7 +10,8 @@ import { Badge, Empty, Load, Page, Table, Time, type Columns } from '../ui.tsx'
 
 const pageSize = 50
 
-const states: Record<string, string | null> = { live: 'provisioning,active', ended: 'released,expired,failed', all: null }
+/** As in `leasehold list`, the default also shows the ended leases that still have a machine. */
+const filters: Record<string, Record<string, string>> = { live: { withBox: 'true' }, ended: { state: 'released,expired,failed' } }
 
 const cleanupText: Record<string, string> = {
   none: 'no machine',
@@ -71,7 +72,7 @@ const sorts: Record<string, (lease: LeaseView) => string | number | undefined> =
 
 export const Leases = (): JSX.Element => {
   const { search, show = 'live', mine, before, project } = route.use().query
-  const loaded = useList<{ leases: LeaseView[] }>('/leases', { search, state: states[show], mine: mine && 'true', before, limit: pageSize })
+  const loaded = useList<{ leases: LeaseView[] }>('/leases', { search, ...filters[show], mine: mine && 'true', before, limit: pageSize })
   const last = loaded.data?.leases[pageSize - 1]
   const [checked, setChecked] = useState<readonly string[]>([])
   // Only leases that are shown can be stopped.

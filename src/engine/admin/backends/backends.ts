@@ -3,6 +3,7 @@ import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { parsePriceTable } from '../../../model/cost.ts'
 import { isMapping } from '../../../lib/mapping.ts'
 import { errorText } from '../../../lib/redact.ts'
+import { removeBackendCommand } from '../../../model/account.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isScratchLabel } from '../../../model/keeping/scratch.ts'
 import { keepTagWarnings } from '../../../model/labels/keep.ts'
@@ -27,11 +28,13 @@ import { rememberScope } from '../../../store/scopes.ts'
 import type { Tx } from '../../../store/store.ts'
 import { scopeOf } from '../../backends/account.ts'
 import { projectFor, requireAdmin, requireFull, type Actor } from '../../actor.ts'
+import { dropBackend, unverifiedOf } from '../../backends/leave.ts'
 import type { EngineContext } from '../../context.ts'
 import { event, type Target } from '../../record.ts'
 import { requireKnown, requireActiveProject } from '../../reports/validate-filters.ts'
 import { configActor, pricingWarnings } from '../access/limit-gaps.ts'
 import { checkName } from '../access/projects.ts'
+import { readOldAccount, whyNotLeaving, type OldAccount } from './open-work.ts'
 
 export const backendView = (row: BackendRow): BackendView => ({
   name: row.name,
@@ -104,6 +107,52 @@ export const storedConfig = async (
   }
 }
 
+/** Excludes creates, which lock the project too. Undefined if the backend no longer exists. */
+export const lockBackend = async (tx: Tx, { project, name }: BackendRow): Promise<BackendRow | undefined> => {
+  await forUpdate(tx, tx.db.selectFrom('projects').select('name').where('name', '=', project)).execute()
+  return findBackend(tx, project, name)
+}
+
+/** Records what may remain in an account that could not be listed. @returns the warnings */
+export const reportLeft = async (tx: Tx, actor: Actor, backend: BackendRow, account: OldAccount): Promise<string[]> => {
+  if (account.state === 'reached') return []
+  const scope = backend.scope ?? ''
+  const unlisted = `account ${scope} could not be checked, and is no longer swept by backend "${backend.name}"`
+  const machines = (await unverifiedOf(tx, backend)).map(({ text }) => text).join(', ')
+  if (machines === '') return [unlisted]
+  const about = { project: backend.project, actor: actor.name, targets: [backendTarget(backend)] }
+  await appendEvents(tx, [event(tx, 'backend.left-account', { scope, machines }, about)])
+  return [`${unlisted}. If it still exists, these may still be billed until you delete them: ${machines}`]
+}
+
+type Drain = { state: 'removed'; warnings: string[] } | { state: 'draining'; why: string }
+
+/** Deletes a removed backend if it has nothing open. */
+const finishDrain = async (context: EngineContext, actor: Actor, backend: BackendRow): Promise<Drain> => {
+  const account = await readOldAccount(context, backend)
+  return context.store.write(async (tx) => {
+    // A sweep or another request may have come first.
+    if ((await lockBackend(tx, backend))?.deleted_at !== backend.deleted_at) return { state: 'removed', warnings: [] }
+    const why = await whyNotLeaving(tx, backend, account)
+    if (why !== null) return { state: 'draining', why }
+    const warnings = await reportLeft(tx, actor, backend, account)
+    await dropBackend(tx, backend)
+    return { state: 'removed', warnings }
+  })
+}
+
+/** Frees the name if a removed backend has it. @returns warnings. @throws LeaseholdError already_exists while that one drains */
+const freeName = async (context: EngineContext, actor: Actor, project: string, name: string): Promise<string[]> => {
+  const earlier = await context.store.read((session) => findBackend(session, project, name))
+  if (!earlier || earlier.deleted_at === null) return []
+  const drain = await finishDrain(context, actor, earlier)
+  if (drain.state === 'removed') return drain.warnings
+  throw new LeaseholdError(
+    'already_exists',
+    `the removed backend "${name}" is still draining, because ${drain.why}. Then retry, or choose another name`,
+  )
+}
+
 export const tagWarningsOf = ({ tags }: Config): string[] => keepTagWarnings(isMapping(tags) ? (tags as Record<string, string>) : {})
 
 /** @throws LeaseholdError forbidden, bad_request, not_found, already_exists, backend_unavailable when the account can't be read */
@@ -126,15 +175,13 @@ export const addBackend = async (
         ? `backend "${input.name}" was not added: ${errorText(answer.error)}`
         : `backend "${input.name}" was not added because its account could not be read: ${errorText(answer.error)}. Fix the credentials, the network or the --set values, then retry`,
     )
+  warnings.push(...(await freeName(context, actor, project, input.name)))
   const row = await context.store.write(async (tx) => {
     await requireActiveProject(tx, actor, project)
     const isDefault = input.isDefault ?? !(await list(tx, project)).some((one) => one.is_default === 1)
     // Check the name first, so that a rejected request does not clear another backend's default flag.
     if (await findBackend(tx, project, input.name))
-      throw new LeaseholdError(
-        'already_exists',
-        `project "${project}" already has a backend "${input.name}", which may be draining; choose another name`,
-      )
+      throw new LeaseholdError('already_exists', `project "${project}" already has a backend "${input.name}"; choose another name`)
     const values = {
       project,
       name: input.name,
@@ -177,10 +224,16 @@ const refuseForHosts = async (tx: Tx, project: string, backend: string): Promise
 }
 
 /**
- * Marks the backend as draining: it accepts no new leases, and its row remains until it has no managed resources. Idempotent.
+ * Removes the backend. If it still has work or resources, it drains instead: it accepts no new leases, and a sweep or a repeated request
+ * finishes the removal.
  * @throws LeaseholdError forbidden, not_found, in_use while it has live leases or fleets
  */
-export const deleteBackend = async (context: EngineContext, actor: Actor, name: string, named?: string): Promise<BackendView> => {
+export const deleteBackend = async (
+  context: EngineContext,
+  actor: Actor,
+  name: string,
+  named?: string,
+): Promise<BackendView & { draining: boolean; warnings: string[] }> => {
   requireAdmin(actor)
   const project = projectFor(actor, named)
   const row = await context.store.write(async (tx) => {
@@ -204,7 +257,7 @@ export const deleteBackend = async (context: EngineContext, actor: Actor, name: 
     if (live.length > 0)
       throw new LeaseholdError(
         'in_use',
-        `backend "${name}" has live leases (${live.map((one) => one.id).join(', ')}${live.length === 5 ? ', …' : ''}); release them first`,
+        `backend "${name}" has live leases (${live.map((one) => one.id).join(', ')}${live.length === 5 ? ', …' : ''}); release each first, as with "leasehold stop ${live[0]?.id}"`,
       )
     await refuseForFleets(tx, project, name)
     await refuseForHosts(tx, project, name)
@@ -215,5 +268,8 @@ export const deleteBackend = async (context: EngineContext, actor: Actor, name: 
     await appendEvents(tx, [event(tx, 'backend.deleted', {}, { project, actor: actor.name, targets: [backendTarget(known)] })])
     return (await findBackend(tx, project, name)) as BackendRow
   })
-  return backendView(row)
+  const drain = await finishDrain(context, actor, row)
+  if (drain.state === 'removed') return { ...backendView(row), draining: false, warnings: drain.warnings }
+  const warning = `backend "${name}" is draining, because ${drain.why}. Then "${removeBackendCommand(row)}" frees its name at once`
+  return { ...backendView(row), draining: true, warnings: [warning] }
 }

@@ -1,5 +1,6 @@
 /** Creates and updates the projects, backends and fleets that the configuration declares. It deletes nothing. */
 import { errorText } from '../../../lib/redact.ts'
+import { removeBackendCommand } from '../../../model/account.ts'
 import { defaultTtlSeconds } from '../../../model/lease/clocks.ts'
 import { toMicros } from '../../../model/cost.ts'
 import { longestFleetTtlSeconds } from '../../../model/fleet/index.ts'
@@ -35,7 +36,10 @@ const applyBackend = async (context: EngineContext, declared: DeclaredBackend): 
   if (!(await context.store.read((session) => findProject(session, project)))) await createProject(context, actor, project)
   const stored = await context.store.read((session) => findBackend(session, project, name))
   if (!stored) return addBackend(context, actor, { project, name, provider, config, ...asDefault }).then(({ warnings = [] }) => warnings)
-  if (stored.deleted_at !== null) throw new Error('it was removed and is still draining; wait, or declare it under another name')
+  if (stored.deleted_at !== null)
+    throw new Error(
+      `it was removed and is still draining; run "${removeBackendCommand(stored)}" to see why, or declare it under another name`,
+    )
   if (stored.provider !== provider)
     throw new Error(`it uses provider ${stored.provider}, which cannot change; declare it under another name`)
   const [before, own] = [JSON.parse(stored.config) as Config, providerNamed(context, provider)]

@@ -4,24 +4,27 @@ import { counted } from '../../../lib/counted.ts'
 import { withDeadline } from '../../../lib/deadline.ts'
 import { briefDuration } from '../../../lib/duration.ts'
 import { errorText } from '../../../lib/redact.ts'
+import { accountChangedRemedy, accountChangedText } from '../../../model/account.ts'
 import { stuckAfter } from '../../../model/removal/retry.ts'
 import { comparePlaces, type Place } from '../../../model/installation/place.ts'
 import { circuitText } from '../../../model/sweep/index.ts'
 import type { DoctorCheck, NotificationTroubleView, TroubleView } from '../../../model/wire/index.ts'
-import type { Provider } from '../../../providers/contract.ts'
+import type { Provider, Config, ScopeOutcome } from '../../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../../store/backends.ts'
 import { readInstallation } from '../../../store/installation.ts'
 import { readLocation } from '../../../store/location.ts'
 import { shownReplicas } from '../../../store/replicas.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireOperator, type Actor } from '../../actor.ts'
-import type { EngineContext } from '../../context.ts'
-import { countTroubles, needingReview, openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
+import { scopeOf } from '../../backends/account.ts'
+import { type EngineContext, isSkipped } from '../../context.ts'
+import { countTroubles, openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
 import { checkDatabase } from './doctor-database.ts'
 import { checkReplicas } from './doctor-replicas.ts'
 import { readLimitGaps } from '../access/limit-gaps.ts'
 import { visibleFreezes } from '../blocks/freezes.ts'
 import { visibleStops } from '../blocks/installation.ts'
+import { findingsForReview } from './review-queue.ts'
 
 const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
 const deadlineMs = 20_000
@@ -80,6 +83,18 @@ export const checkProvider = async (context: EngineContext, backends: readonly B
   }
 }
 
+/** Reports a backend that reaches another account than its own. The provider's checks report an unreadable one. */
+export const checkAccount = async (context: EngineContext, backend: Backend): Promise<DoctorCheck[]> => {
+  const { project, name, scope } = backend
+  const provider = context.providers.get(backend.provider)
+  if (!provider || !scope || isSkipped(context, { project, backend: name })) return []
+  const reading = (): Promise<ScopeOutcome> => scopeOf(provider, JSON.parse(backend.config) as Config)
+  const answer = await withDeadline('reading the account', deadlineMs, new AbortController().signal, reading).catch(() => null)
+  if (answer?.kind !== 'known' || answer.scope === scope) return []
+  const message = accountChangedText(backend, answer.scope, scope)
+  return [{ name: `${provider.name}: account changed`, level: 'error', message, remedy: accountChangedRemedy(backend) }]
+}
+
 /** The parsed configuration, so that `{}` equals the explicit defaults. An invalid configuration is returned unchanged. */
 const normalisedConfig = (context: EngineContext, { provider, config }: BackendRow): string => {
   try {
@@ -94,7 +109,9 @@ const normalisedConfig = (context: EngineContext, { provider, config }: BackendR
 const checkProviders = async (context: EngineContext, all: readonly BackendRow[]): Promise<DoctorCheck[]> => {
   const backends = all.filter((row) => row.deleted_at === null)
   const alike = Map.groupBy(backends, (row) => `${row.provider} ${normalisedConfig(context, row)}`)
-  return (await Promise.all([...alike.values()].map((rows) => checkProvider(context, rows)))).flat()
+  const ofProviders = [...alike.values()].map((rows) => checkProvider(context, rows))
+  const ofAccounts = backends.map((row) => checkAccount(context, row))
+  return (await Promise.all([...ofProviders, ...ofAccounts])).flat()
 }
 
 const checkDeclared = ({ unapplied }: EngineContext, actor: Actor): DoctorCheck[] =>
@@ -164,13 +181,14 @@ export const checkRemovals = async (session: Session, project: string | null): P
   ]
 }
 
-const checkFindings = async (session: Session, project: string | null): Promise<DoctorCheck> => {
+const checkFindings = async (session: Session, context: EngineContext, project: string | null): Promise<DoctorCheck> => {
   const byCode = await openFindingsByCode(session, project)
   const open = Object.values(byCode).reduce((sum, n) => sum + n, 0)
-  if (open === 0) return ok('findings', 'no open findings')
-  const forReview = needingReview(byCode)
-  const rest = open - forReview.reduce((sum, [, n]) => sum + n, 0)
-  const listed = forReview.map(([code, n]) => `${n} ${code}`).join(', ')
+  const forReview = await findingsForReview(session, context, project)
+  if (open + forReview.length === 0) return ok('findings', 'no open findings')
+  const rest = Math.max(0, open - forReview.length)
+  const groups = [...Map.groupBy(forReview, ({ code }) => code)].toSorted(([a], [b]) => a.localeCompare(b))
+  const listed = groups.map(([code, { length }]) => `${length} ${code}`).join(', ')
   return {
     name: 'findings',
     level: 'warning',
@@ -276,7 +294,7 @@ export const runDoctor = async (
         ...(await checkSweeps(session, context, actor)),
         ...(await checkCircuits(session, actor, now)),
         ...(await checkRemovals(session, actor.project)),
-        await checkFindings(session, actor.project),
+        await checkFindings(session, context, actor.project),
         await checkFreezes(session, actor, installation.level !== 'error'),
         installation,
       ],

@@ -38,7 +38,7 @@ export const sweepModes = async (session: Session, context: EngineContext, { pro
 /** The time of the last fork, or 0. Earlier records belong to another installation and are not reported. */
 export const ownSince = async (session: Session): Promise<number> => (await readInstallation(session))?.held_since ?? 0
 
-const isOutOfReach = sql<boolean>`coalesce(stopped, '') like '%"unreached":%'`
+const isOutOfReach = sql<boolean>`(coalesce(stopped, '') like '%"unreached":%' or coalesce(stopped, '') like '%"isAccountUnread":%')`
 /** It has failed, or its account is out of reach. */
 const isTroubled = sql<boolean>`(failures > 0 or ${isOutOfReach})`
 

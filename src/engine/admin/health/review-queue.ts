@@ -1,10 +1,11 @@
-/** Reads the review queue for `status` and the metrics. */
+/** Reads the review queue for `status`, `doctor` and the metrics. */
 import { iso } from '../../../lib/iso-time.ts'
 import type { FindingCode } from '../../../model/codes.ts'
 import { fingerprintOf, stoppedOf } from '../../../model/removal/record.ts'
 import { isOverRemoval } from '../../../model/removal/state.ts'
 import { awaitsAcknowledgement } from '../../../model/removal/stopped.ts'
 import { reviewCodes, reviewCommand, waitsForOperator, type ReviewFacts } from '../../../model/reports/review.ts'
+import type { Restarts } from '../../../model/sweep/restarts.ts'
 import type { ReviewQueueView } from '../../../model/wire/status.ts'
 import { listFindings, type FindingRow } from '../../../store/findings.ts'
 import { removalsByIds } from '../../../store/removals.ts'
@@ -22,6 +23,7 @@ interface Evidence {
   targets?: unknown[]
   removal?: string
   untagged?: unknown[]
+  restarts?: Restarts
 }
 
 interface Waiting extends Omit<ReviewFacts, 'removal'> {
@@ -41,10 +43,23 @@ const waitingOf = (context: EngineContext, row: FindingRow): Waiting[] => {
     reason: evidence.verdict?.reason ?? null,
     mode: row.code === 'orphan' ? context.sweepSettings(providerOfTarget(row.target_id)).mode.value : 'off',
     plan: row.code === 'plan-waiting' ? (evidence.plan ?? null) : null,
+    restarts: evidence.restarts,
     removalId: evidence.removal ?? null,
     resources: evidence.targets?.length ?? 1,
   }
   return waitsForOperator(waiting, evidence.untagged?.length ?? 0) ? [waiting] : []
+}
+
+export const findingsForReview = async (session: Session, context: EngineContext, project: string | null): Promise<Waiting[]> => {
+  const scopes = project === null ? {} : { scopes: await scopesOfProject(session, project) }
+  const filter = { project, ...scopes, state: 'open', codes: reviewCodes, dismissedAsResolved: true, limit: pageSize } as const
+  const waiting: Waiting[] = []
+  for (let after: FindingRow | null | undefined = null; after !== undefined;) {
+    const rows: FindingRow[] = await listFindings(session, { ...filter, after })
+    waiting.push(...rows.flatMap((row) => waitingOf(context, row)))
+    after = rows[pageSize - 1]
+  }
+  return waiting
 }
 
 /** Counts all that waits, and lists the oldest. */
@@ -54,14 +69,7 @@ export const readReviewQueue = async (
   project: string | null,
   now: number,
 ): Promise<ReviewQueueView> => {
-  const scopes = project === null ? {} : { scopes: await scopesOfProject(session, project) }
-  const filter = { project, ...scopes, state: 'open', codes: reviewCodes, dismissedAsResolved: true, limit: pageSize } as const
-  const waiting: Waiting[] = []
-  for (let after: FindingRow | null | undefined = null; after !== undefined;) {
-    const rows: FindingRow[] = await listFindings(session, { ...filter, after })
-    waiting.push(...rows.flatMap((row) => waitingOf(context, row)))
-    after = rows[pageSize - 1]
-  }
+  const waiting = await findingsForReview(session, context, project)
   const oldest = waiting.toSorted((a, b) => a.row.first_seen_at - b.row.first_seen_at).slice(0, mostItems)
   const removals = await removalsByIds(
     session,

@@ -4,7 +4,7 @@ import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { systemActor } from '../../../model/removal/evidence.ts'
 import { inspectRemaining } from '../../remove/remaining.ts'
 import { memberText } from '../../../model/removal/identity.ts'
-import { failingOf, isInOtherAccount } from '../../../model/removal/record.ts'
+import { failingOf, isOutOfReach } from '../../../model/removal/record.ts'
 import { keepsFailing } from '../../../model/removal/retry.ts'
 import { isOpenRemoval, isOverRemoval } from '../../../model/removal/state.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
@@ -125,7 +125,7 @@ const debtOf = ({ lease, removal, closed }: AuditedLease, now: number): string[]
 
 const stuckReason = (removal: RemovalRow | undefined): string | null => {
   if (removal?.state === 'gave-up') return 'retries exhausted: deletion is no longer attempted'
-  if (removal !== undefined && isInOtherAccount(removal)) return `stuck: ${removal.error ?? 'its account is unreachable'}`
+  if (removal !== undefined && isOutOfReach(removal)) return `stuck: ${removal.error ?? 'its account is unreachable'}`
   return removal !== undefined && keepsFailing(failingOf(removal)) ? `stuck after ${counted(removal.failures, 'failure')} in a row` : null
 }
 

@@ -28,11 +28,13 @@ import { markAcknowledged, markClosed } from '../../../store/removal-writes.ts'
 import { lockRemoval, removalsByIds, type RemovalRow } from '../../../store/removals.ts'
 import type { Tx } from '../../../store/store.ts'
 import { requireApprover, seesProject, type Actor } from '../../actor.ts'
+import { whyOutOfReach } from '../../backends/account.ts'
 import type { EngineContext } from '../../context.ts'
 import { event, instanceTarget, leaseTarget, resourceTargets } from '../../record.ts'
 import { loadRemovals } from '../../remove/load.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { getRemoval, removalNotFound } from './removals.ts'
+import { removalOfStrandedBox } from './stranded-box.ts'
 
 const reasonOf = (reason: string): string => {
   const details = reason.trim()
@@ -143,7 +145,8 @@ export const isUntouched = (row: Pick<RemovalRow, 'cause' | 'state' | 'started_a
   canWithdraw({ cause: row.cause, state: row.state, startedAt: row.started_at, heldBy: null })
 
 /** A removal that is still being retried cannot be closed, unless its account is out of reach. */
-const requireIdle = async (tx: Tx, row: RemovalRow): Promise<void> => {
+const requireIdle = async (tx: Tx, row: RemovalRow, account: 'reached' | 'out-of-reach'): Promise<void> => {
+  if (account === 'out-of-reach' && !isOverRemoval(row.state)) return
   const left = isLeftByFork(row.held_by ?? '')
   const contradicted = (await contradictedRemovals(tx, [row])).has(row.id)
   if (!isOverRemoval(row.state) && isContradicted({ failures: row.failures, contradicted })) return
@@ -153,7 +156,7 @@ const requireIdle = async (tx: Tx, row: RemovalRow): Promise<void> => {
   const why = isOverRemoval(row.state) ? `is ${row.state}` : 'is still being retried'
   throw new LeaseholdError(
     'removal_not_stopped',
-    `removal ${row.id} ${why}. A removal can be closed if its retries are exhausted, its ownership evidence conflicts, its credentials reach another account, something at the provider keeps it or it needs manual review; a sweep's removal also while it is blocked or has made no call`,
+    `removal ${row.id} ${why}. A removal can be closed if its retries are exhausted, its ownership evidence conflicts, its account cannot be read, its credentials reach another account, something at the provider keeps it or it needs manual review; a sweep's removal also while it is blocked or has made no call`,
   )
 }
 
@@ -192,6 +195,12 @@ const readBeforeClosing = async (context: EngineContext, actor: Actor, id: strin
   return readRemaining(context, work, new AbortController().signal)
 }
 
+const accountOf = async (context: EngineContext, actor: Actor, id: string): Promise<'reached' | 'out-of-reach'> => {
+  const [row] = await context.store.read((session) => removalsByIds(session, [id]))
+  if (!row || !seesProject(actor, row.project) || isOverRemoval(row.state)) return 'reached'
+  return (await whyOutOfReach(context, row, row.scope)) === null ? 'reached' : 'out-of-reach'
+}
+
 const remainingText = (removal: RemovalRow, attempt: AttemptRow | undefined): string => {
   const left = remainingTexts(removal, recordedMachine(attempt))
   if (left.length > 0) return left.join(', ')
@@ -225,9 +234,10 @@ const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen:
 }
 
 /**
- * Closes a removal that is blocked, needs review or has exhausted its retries. Records the operator, the reason and the remaining
- * resources; it never counts as a verified deletion. Sweeps classify whatever appears later, and report an incomplete group as
- * `left-behind` until it is deleted manually.
+ * Closes a removal that is blocked, needs review, is out of retries or cannot reach its account.
+ * Records the operator, the reason and the remaining resources; it never counts as a verified deletion.
+ * Sweeps classify whatever appears later, and report an incomplete group as `left-behind` until it is deleted manually.
+ * @param id of a removal, or of a box record that has none because its account is out of reach
  * @throws LeaseholdError forbidden, not_found, bad_request, removal_not_stopped, removal_changed
  */
 export const closeRemoval = async (
@@ -238,9 +248,10 @@ export const closeRemoval = async (
 ): Promise<RemovalView> => {
   requireApprover(actor)
   reasonOf(input.reason)
-  const seen = await readBeforeClosing(context, actor, id)
+  if (id.startsWith('in_')) return closeRemoval(context, actor, await removalOfStrandedBox(context, actor, id), input)
+  const [seen, account] = await Promise.all([readBeforeClosing(context, actor, id), accountOf(context, actor, id)])
   return applyReview(context, actor, { id, ...input }, async (tx, locked, reason) => {
-    await requireIdle(tx, locked.row)
+    await requireIdle(tx, locked.row, account)
     locked.requireSame()
     return close(tx, actor, locked, reason, seen)
   })

@@ -10,6 +10,7 @@ import {
   fingerprintOf,
   goneOf,
   identitiesOf,
+  isOutOfReach,
   plannedOf,
   refusalOf,
   remainingOf,
@@ -47,7 +48,7 @@ const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted
   waitsUntil: waitsUntil(row),
   missing: awaitsAcknowledgement(stoppedOf(row)),
   unlisted: unlistedOf(row).length > 0,
-  unreached: stoppedOf(row)?.unreached === undefined ? null : row.scope,
+  unreached: isOutOfReach(row) ? row.scope : null,
   contradicted,
   refusal: refusalOf(row),
   leftTo: isAbandonedByFork(attempt)
