@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { executable } from '../support/coordinator.ts'
 import { addBackend } from '../support/guest/cloud.ts'
-import { readEngine } from '../support/services/docker-command.ts'
+import { dockerAt, readEngine } from '../support/services/docker-command.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 import { until } from '../support/until.ts'
 import { checksWith, computerAt, expectPass, newRoot, printedCleanup, slow } from './world.ts'
@@ -46,10 +46,7 @@ withOwnDocker('on Docker', () => {
       await neighbour.ended
       theirs = await everything()
     }, slow.timeout)
-    afterAll(async () => {
-      await neighbour.ok(printedCleanup(neighbour.said.err))
-      removeRoot()
-    }, slow.timeout)
+    afterAll(() => removeRoot())
 
     const passed = ['create', 'moved', 'orphan', 'crash', 'timer', 'report', 'spare', 'collect'].map((name) => `ok      ${name}`)
     it.concurrent.for(['if this test is killed', ...passed])(
@@ -79,6 +76,13 @@ withOwnDocker('on Docker', () => {
     it("has left exactly the other installation's boxes, which still run", async () => {
       expect([...theirs].filter((one) => one.endsWith(' running'))).toHaveLength(2)
       expect(await everything()).toEqual(theirs)
+    })
+
+    it('deletes an orphan that has stopped since, as after a reboot', async () => {
+      const docker = dockerAt((await dockerEngine()).host)
+      for (const one of theirs) if (one.endsWith(' running')) await docker('stop', one.split(' ')[0])
+      await neighbour.ok(printedCleanup(neighbour.said.err))
+      expect([...(await everything())].filter((name) => !['bridge', 'host', 'none'].includes(name))).toEqual([])
     })
   })
 })

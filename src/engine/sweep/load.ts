@@ -96,6 +96,8 @@ export const policyOf = async (context: EngineContext, work: SweepWork, scope: s
     ownerKind: work.provider.ownerKind,
     kinds: work.provider.kinds,
     ...(work.provider.writesLabels ? { writesLabels: true } : {}),
+    // A removal reads no keep label on a box that is `going`, so the labels that the sweep saw must be final.
+    ...(work.provider.stopped && work.provider.hasFixedLabels ? { staysWhenStopped: true } : {}),
     ...(work.provider.topology ? { topology: work.provider.topology(work.config) } : {}),
     marginMs: work.marginMs,
     attemptMs: work.provider.createDeadlineSeconds * 1000,

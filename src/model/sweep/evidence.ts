@@ -101,6 +101,8 @@ export interface SweepPolicy {
   ownerKind: string
   /** The provider's listings show the labels that resources were created with. */
   writesLabels?: true
+  /** The provider reports a stopped box as `going`, although it stays until it is deleted. */
+  staysWhenStopped?: true
   /** Every kind that an attempt creates, including the owner kind. */
   kinds: readonly string[]
   /** A group cannot be classified if its owner changed within this time before the listing. */

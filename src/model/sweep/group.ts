@@ -194,3 +194,9 @@ export function* eachGroup(resources: readonly ObservedResource[], ownerKind: st
 
 /** The resource that names the group. */
 export const leader = (group: Group): ObservedResource => group.members[0] as ObservedResource
+
+/** The group as if none of its members were being deleted. */
+export const asExisting = (group: Group): Group => {
+  const members = group.members.map((member): ObservedResource => ({ ...member, existence: 'exists' }))
+  return { ...group, members, owner: members.find(({ resource }) => resource === group.owner?.resource) ?? null }
+}

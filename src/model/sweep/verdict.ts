@@ -19,7 +19,7 @@ import {
   type SweepClock,
   type SweepPolicy,
 } from './evidence.ts'
-import { leader, type Group } from './group.ts'
+import { asExisting, leader, type Group } from './group.ts'
 import { isRef } from '../ids.ts'
 import { completeCell, type Inventory } from './inventory.ts'
 import { isLive } from '../lease/index.ts'
@@ -325,7 +325,7 @@ export const classifyGroup = (
     const verdict = classifyActive(one, known.instance)
     if (verdict) return verdict
   }
-  return classifyCandidate(one)
+  return classifyCandidate(policy.staysWhenStopped ? { ...one, group: asExisting(group) } : one)
 }
 
 /** False if the group must be checked again soon. */

@@ -297,6 +297,15 @@ describe('operations in progress', () => {
   it('a resource that the provider reports as being deleted is not a candidate', () => {
     expect(reason({ listed: [machine({ existence: 'going' })], known: evidence({ instance: ended() }) })).toBe('inFlight.going')
   })
+
+  it('a stopped local box is an orphan, unless a label keeps it', () => {
+    const stopped = (labels) => ({
+      listed: [machine({ existence: 'going', labels })],
+      known: evidence({ instance: ended() }),
+      policy: { staysWhenStopped: true },
+    })
+    expect([reason(stopped({})), reason(stopped({ team_keep: 'yes' }))]).toEqual(['orphan.owner-ended', 'protected.keep'])
+  })
 })
 
 describe('the registry of reasons', () => {

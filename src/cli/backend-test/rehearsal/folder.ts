@@ -10,6 +10,7 @@ import { openClaims } from '../../../store/claims.ts'
 import { openStore } from '../../../store/open.ts'
 import { databaseFile } from '../../../store/sqlite/backup.ts'
 import type { Store } from '../../../store/store.ts'
+import { CliError, messageOf } from '../../support/errors.ts'
 import type { Io } from '../../support/io.ts'
 import type { Orders } from './child.ts'
 import { startCoordinator, type Coordinator } from './coordinator.ts'
@@ -40,7 +41,12 @@ export const openRehearsal = async (io: Io, settings: Settings, id: string): Pro
   const unlock = await tryFileLock(`${folder}.lock`)
   if (unlock === null) return 'running'
   mkdirSync(folder, { recursive: true, mode: 0o700 })
-  const store = await openStore(databaseFile(folder))
+  const store = await openStore(databaseFile(folder)).catch((error: unknown) => {
+    unlock()
+    throw new CliError(
+      `cannot open the database in ${folder}: ${messageOf(error)}. If you have verified that its test left no machine, delete that folder`,
+    )
+  })
   const rehearsal: Rehearsal = {
     folder,
     dataFolder,
