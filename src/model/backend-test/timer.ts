@@ -7,7 +7,6 @@ import { failed, ok, skipped } from './checks.ts'
 export type LeaseMode = 'direct' | 'coordinator'
 
 interface ProviderFacts {
-  name: string
   backstop: 'none' | 'stops' | 'destroys'
   backstopReadsLabels?: true
 }
@@ -15,20 +14,18 @@ interface ProviderFacts {
 interface BoxFacts {
   guard?: GuardState
   backstopAt?: number | undefined
+  backstopLost?: string
   labels?: Record<string, string> | null
 }
 
-/** These providers report the deadline of every armed box. */
-const reportsDeadline = ['gcp', 'daytona', 'simulated']
-
 /** What a provider's read proves. A deadline in a tag proves nothing, because the guest may be unable to read it. */
-export const reportedTimer = (provider: ProviderFacts, { guard, backstopAt, labels }: BoxFacts): BackendTimer => {
+export const reportedTimer = (provider: ProviderFacts, { guard, backstopAt, backstopLost, labels }: BoxFacts): BackendTimer => {
   if (provider.backstop === 'none' || guard?.kind === 'none') return { state: 'none', detail: '' }
   if (guard && guard.kind !== 'armed') return { state: 'unarmed', detail: guard.why }
+  if (backstopLost !== undefined) return { state: 'unarmed', detail: backstopLost }
   if (provider.backstopReadsLabels) return { state: 'in-guest', detail: '' }
   if (backstopAt !== undefined) return { state: 'armed', detail: iso(backstopAt) }
   if (guard) return { state: 'armed', detail: labels?.['expires_at'] ?? '' }
-  if (reportsDeadline.includes(provider.name)) return { state: 'unarmed', detail: 'the provider reports no deadline for the box' }
   return { state: 'unreported', detail: '' }
 }
 

@@ -38,7 +38,7 @@ export const openAccount = async (
     timing: timingOf(provider, isCloud(provider.name) ? 'cloud' : 'local'),
     async requireScope() {
       if (backend.scope === null) return
-      const answer = await scopeOf(provider, config)
+      const answer = await scopeOf(provider, config, { isFresh: true })
       if (answer.kind === 'known' && answer.scope === backend.scope) return
       const cause = answer.kind === 'known' ? `they reach ${answer.scope}` : redact(answer.error)
       throw new CliError(`cannot read ${backend.scope} with your credentials: ${cause}. Restore access to it in this shell`)
