@@ -82,7 +82,9 @@ describe("a volume with the name of another release's volume", { timeout: 120_00
   })
 
   it('is not pruned with the release that only shared it', async () => {
-    const w = await volumeWorld({ files: { ...owner, ...other } })
+    const pinned = JSON.parse(other['web.yml'])
+    pinned.services.app.deploy = { placement: { constraints: ['node.id == node1'] } }
+    const w = await volumeWorld({ files: { ...owner, ...other, 'web.yml': JSON.stringify(pinned) } })
     w.declare({ name: 'db' }, { name: 'web_api' })
     await w.pass()
     w.a.add('web_api_data', w.service('web_api_app')?.labels ?? {})
