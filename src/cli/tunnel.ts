@@ -12,7 +12,7 @@ import { examples, withConnection, withJson } from './support/options.ts'
 export const define = (command: Command, cli: Cli): void => {
   command
     .description(
-      "Forward ports of a lease's box to 127.0.0.1, and renew the lease, until interrupted. A container needs perl, bash or BusyBox.",
+      "Forward ports of a lease's box to localhost, and renew the lease, until interrupted. A container needs perl, bash or BusyBox.",
     )
     .argument('<id|slug>')
     .argument('<port...>', 'PORT, LOCAL:PORT, or :PORT for any free local port')
@@ -22,7 +22,7 @@ export const define = (command: Command, cli: Cli): void => {
     const wanted = words.map(portsOf)
     await useBox(cli, flags, id, 'renew', async ({ context, connection, signal }) => {
       const tunnel = await openTunnel(connection, wanted, { reporter: context.reporter, signal })
-      const line = ({ localPort, port }: Ports): string => `Forwarding 127.0.0.1:${localPort} to port ${port} of ${connection.lease.slug}\n`
+      const line = ({ localPort, port }: Ports): string => `Forwarding localhost:${localPort} to port ${port} of ${connection.lease.slug}\n`
       cli.show(flags, tunnel.ports, (ports) => ports.map(line).join(''))
       for (;;) await sleep(3_600_000, undefined, { signal })
     })

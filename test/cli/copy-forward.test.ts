@@ -7,8 +7,10 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { copyIn, copyOut } from '../../src/box/transfer/copy.ts'
-import { findRelay, forward } from '../../src/box/tunnel/forward.ts'
+import { withSpareRelay } from '../../src/box/tunnel/carriers.ts'
+import { findRelay, startRelay } from '../../src/box/tunnel/forward.ts'
 import { freePort } from '../support/coordinator.ts'
+import { until } from '../support/until.ts'
 import { busyBox, localBox } from './boxes/local.ts'
 import { leaseView, startCoordinator } from './coordinator.ts'
 import { sandbox } from './run-cli.ts'
@@ -133,7 +135,11 @@ for (const tool of ['perl', 'bash', 'busybox'])
       })
       const results = []
       const local = await listening((socket) =>
-        results.push(forward(box, tool, port, socket).catch((error) => socket.destroy() && error.message)),
+        results.push(
+          startRelay(box, tool)
+            .carry(port, socket)
+            .catch((error) => socket.destroy() && error.message),
+        ),
       )
       const client = connect(local, '127.0.0.1')
       client.write(data)
@@ -152,7 +158,7 @@ for (const tool of ['perl', 'bash', 'busybox'])
       let received = 0
       const port = await listening((socket) => socket.on('data', ({ length }) => (received += length)).end('hello'))
       const forwarding = []
-      const local = await listening((socket) => forwarding.push(forward(box, tool, port, socket)))
+      const local = await listening((socket) => forwarding.push(startRelay(box, tool).carry(port, socket)))
       const client = connect({ port: local, host: '127.0.0.1', allowHalfOpen: true })
       await once(client.resume(), 'end')
       client.end(Buffer.alloc(1000))
@@ -160,6 +166,34 @@ for (const tool of ['perl', 'bash', 'busybox'])
       await expect.poll(() => received).toBe(1000)
     },
   )
+
+it.each(['running', 'ended', 'silent'])('carries a connection whole, and opens no other, with a spare relay that is %s', async (state) => {
+  const box = boxWith('bash')
+  const silent = { ...box, open: async (words) => ({ ...(await box.open(words)), stdin: null }) }
+  const relays = []
+  const counts = { connections: 0, newRelays: 0 }
+  onTestFinished(() => relays.forEach((relay) => relay.cancel()))
+  const start = () => {
+    relays.push(startRelay(state === 'silent' ? silent : box, 'bash'))
+    return relays.at(-1)
+  }
+  const carry = withSpareRelay(start, (port, socket) => {
+    counts.newRelays += 1
+    return startRelay(box, 'bash').carry(port, socket)
+  })
+  const port = await listening((socket) => {
+    counts.connections += 1
+    socket.once('data', (data) => socket.end(data))
+  })
+  if (state === 'ended') relays[0].cancel()
+  await until(() => relays[0].state !== 'starting', 'the spare has started')
+  const carried = []
+  const client = connect(await listening((socket) => carried.push(carry(port, socket))), '127.0.0.1')
+  client.write('request')
+  expect(String(await buffer(client))).toBe('request')
+  await Promise.all([...carried, until(() => relays[1].state === 'running', 'another spare waits')])
+  expect(counts).toEqual({ connections: 1, newRelays: state === 'running' ? 0 : 1 })
+})
 
 it('renews the lease during a tunnel, ends with it, and names a local port that is taken', async () => {
   const coordinator = await startCoordinator()

@@ -57,12 +57,12 @@ export const forwardPorts = async (
     forwarded.add(port)
     if (isProcessBox(connection.access) && localPort === port) return reporter.notice(`port ${port} is at http://localhost:${port}`)
     const first = await tryPort(localPort, port)
-    if (typeof first === 'number') return reporter.notice(`port ${port} is at http://127.0.0.1:${first}`)
+    if (typeof first === 'number') return reporter.notice(`port ${port} is at http://localhost:${first}`)
     if (ifBusy === 'fail') throw busyError(request, first)
     for (const substitute of substitutesFor(repositoryRoot(folder), port)) {
       const other = await tryPort(substitute, port)
       if (typeof other === 'number')
-        return reporter.notice(`port ${port} is at http://127.0.0.1:${other}, because local port ${localPort} ${first}`)
+        return reporter.notice(`port ${port} is at http://localhost:${other}, because local port ${localPort} ${first}`)
     }
     throw new Error(`no local port is free for port ${port}`)
   }

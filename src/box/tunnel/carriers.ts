@@ -7,7 +7,7 @@ import type { Connection } from '../connection.ts'
 import type { Reporter } from '../context.ts'
 import { BoxError, hasCode } from '../errors.ts'
 import { isProcessBox } from '../transport.ts'
-import { findRelay, forward, nothingListens } from './forward.ts'
+import { findRelay, nothingListens, type StartedRelay, startRelay } from './forward.ts'
 
 /** Resolves when the connection has ended. */
 export type Carry = (port: number, socket: Socket) => Promise<void>
@@ -49,6 +49,34 @@ const loginMs = 60_000
 const startingAtOnce = 8
 const startMs = 5000
 
+/** The connection of a spare relay may have died in silence while it waited. */
+const spareAnswerMs = 1000
+
+/** Keeps one relay started, so that a new connection need not wait for a script. @param otherwise carries those that it cannot take */
+export const withSpareRelay = (start: () => StartedRelay, otherwise: Carry): Carry => {
+  let spare: StartedRelay | undefined = start()
+  return async (port, socket) => {
+    if (spare?.state === 'ended') spare = start()
+    if (spare?.state !== 'running') return otherwise(port, socket)
+    const relay = spare
+    spare = undefined
+    const timer = setTimeout(() => relay.cancel(), spareAnswerMs)
+    let isAccepted = false
+    try {
+      await relay.carry(port, socket, () => {
+        clearTimeout(timer)
+        isAccepted = true
+        spare = start()
+      })
+    } catch (error) {
+      if (isAccepted) throw error
+      clearTimeout(timer)
+      spare = start()
+      await otherwise(port, socket)
+    }
+  }
+}
+
 const carryByScript = async (connection: Connection, reporter: Reporter, signal: AbortSignal): Promise<Carry> => {
   const relay = await findRelay(connection.shell(signal))
   if (relay === null)
@@ -64,12 +92,12 @@ const carryByScript = async (connection: Connection, reporter: Reporter, signal:
     login.drop(checking)
   }
   const lanes = Array.from({ length: startingAtOnce }, () => Promise.resolve())
-  return async (port, socket) => {
+  const start = (limitMs?: number): StartedRelay => startRelay({ ...connection.shell(signal), startMs: limitMs }, relay)
+  const carryByNewRelay: Carry = async (port, socket) => {
     const started = Promise.withResolvers<void>()
     const turn = lanes.shift()
     lanes.push(started.promise)
-    const attempt = (limitMs?: number): Promise<void> =>
-      forward({ ...connection.shell(AbortSignal.any([signal])), startMs: limitMs }, relay, port, socket, started.resolve)
+    const attempt = (limitMs?: number): Promise<void> => start(limitMs).carry(port, socket, started.resolve)
     try {
       await turn
       if (performance.now() - checkedAt > loginMs) await checkLogin()
@@ -87,6 +115,7 @@ const carryByScript = async (connection: Connection, reporter: Reporter, signal:
       started.resolve()
     }
   }
+  return withSpareRelay(() => start(startMs), carryByNewRelay)
 }
 
 /** Uses the transport's own forwarding where the box allows it. */

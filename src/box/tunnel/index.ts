@@ -1,12 +1,11 @@
 /** Forwards ports of a box to this machine's loopback interface. */
-import { once } from 'node:events'
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
-import { messageOf } from '../../client/errors.ts'
+import type { Socket } from 'node:net'
 import type { Connection } from '../connection.ts'
 import type { Reporter } from '../context.ts'
 import { BoxError } from '../errors.ts'
 import { isProcessBox } from '../transport.ts'
 import { openCarrier } from './carriers.ts'
+import { listenOnLoopback } from './listen.ts'
 
 export interface Ports {
   /** 0: any free port. */
@@ -22,14 +21,6 @@ export interface Tunnel {
   close(): void
 }
 
-const listen = async (server: Server, { localPort, port }: Ports): Promise<number> => {
-  await once(server.listen(localPort, '127.0.0.1'), 'listening').catch((error: unknown) => {
-    const next = `Name another with LOCAL:${port}, or any with :${port}`
-    throw new BoxError('tunnel_failed', `cannot listen on local port ${localPort}: ${messageOf(error)}. ${next}`)
-  })
-  return (server.address() as AddressInfo).port
-}
-
 /** A peer that leaves is no failure of the tunnel. */
 const peerLeft = new Set(['ECONNRESET', 'EPIPE'])
 
@@ -42,7 +33,7 @@ export const openTunnel = async (
   const { reporter } = options
   const closing = new AbortController()
   const signal = AbortSignal.any([options.signal, closing.signal])
-  const [servers, sockets, ports] = [[] as Server[], new Set<Socket>(), [] as Ports[]]
+  const [servers, sockets, ports] = [[] as { close(): void }[], new Set<Socket>(), [] as Ports[]]
   const close = (): void => {
     options.signal.removeEventListener('abort', close)
     closing.abort()
@@ -62,12 +53,13 @@ export const openTunnel = async (
           reporter.warn(`a connection to port ${port} of the box failed: ${error.message || error.code}`)
       })
     }
-    const add: Tunnel['add'] = async (one) => {
-      const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => accept(one.port, socket))
-      const localPort = await listen(server, one)
+    const add: Tunnel['add'] = async ({ localPort, port }) => {
+      const server = await listenOnLoopback(localPort, (socket) => accept(port, socket))
+      if (server.kind === 'unusable')
+        throw new BoxError('tunnel_failed', `local port ${localPort} ${server.why}. Name another with LOCAL:${port}, or any with :${port}`)
       servers.push(server)
       if (signal.aborted) close()
-      return localPort
+      return server.port
     }
     for (const { localPort, port } of wanted) {
       const isHere = isProcessBox(connection.access) && localPort === port

@@ -20,7 +20,7 @@ export const withTransferOptions = (command: Command): Command =>
     .option('--no-sync-back', "ignore the job's syncBack")
     .option('--watch', 'like --sync, and keep sending your edits while the command runs')
     .option('--no-watch', "ignore the job's watch")
-    .option('--port <port>', 'forward PORT, LOCAL:PORT or :PORT to 127.0.0.1, or with "auto" the ports of the command; repeatable', collect)
+    .option('--port <port>', 'forward PORT, LOCAL:PORT or :PORT to localhost, or with "auto" the ports of the command; repeatable', collect)
     .option('--no-sync', 'copy nothing, whatever .leasehold.yml says')
     .option('--exclude <pattern>', 'do not sync these paths, written as in .gitignore; repeatable', (text, before?: string[]) =>
       collect(excludePattern(text), before),
