@@ -10,6 +10,7 @@ import { DemoError, makeStage, type Ran, type Stage } from './demo/stage.ts'
 import { until } from './demo/until.ts'
 
 const graceSeconds = 5
+const hasProcessBoxes = process.platform === 'linux'
 const settings = {
   LEASEHOLD_LOG_LEVEL: 'warn',
   LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: String(graceSeconds),
@@ -163,8 +164,8 @@ const swept = async (stage: Stage, { stranger, copy, unheld }: Cloud): Promise<v
 
 const finish = async (stage: Stage): Promise<void> => {
   heading('5. Nothing is left behind')
-  say('Release the third lease, stop the coordinator and delete its data folder.')
-  if ((await newest(stage, 'third')).state === 'active') await stage.run('stop', 'third')
+  say(`${hasProcessBoxes ? 'Release the third lease, stop' : 'Stop'} the coordinator and delete its data folder.`)
+  if (hasProcessBoxes && (await newest(stage, 'third')).state === 'active') await stage.run('stop', 'third')
   const { instances } = await stage.ask<{ instances: InstanceView[] }>('/v1/instances')
   const live = instances.filter((one) => one.provider === 'process' && one.state !== 'terminated')
   const [folders, processes] = [stage.boxes().length, stage.processes()]
@@ -181,8 +182,10 @@ const play = async (stage: Stage): Promise<void> => {
   command(`export ${typed(Object.entries(stage.settings).map(([name, value]) => `${name}=${value}`))}`)
   command('leasehold serve &')
   await stage.serve()
-  await boxes(stage)
-  await killed(stage)
+  if (hasProcessBoxes) {
+    await boxes(stage)
+    await killed(stage)
+  } else say('Scenes 1 and 2 are skipped, because their process boxes need Linux.')
   await swept(stage, await cloud(stage))
   await finish(stage)
   gap()

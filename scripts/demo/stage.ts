@@ -6,10 +6,13 @@ import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { messageOf } from '../../src/client/errors.ts'
 import { listPids, processEnvironment, processStat } from '../../src/lib/host.ts'
 import { command, output, typed } from './screen.ts'
 
 const fromSources = resolve(import.meta.dirname, '../../bin/leasehold')
+
+const startSeconds = 60
 
 export interface Ran {
   status: number | null
@@ -47,6 +50,15 @@ const freePort = async (): Promise<number> => {
   const { port } = server.address() as AddressInfo
   server.close()
   return port
+}
+
+const whyNotReady = async (url: string): Promise<string | null> => {
+  try {
+    const response = await fetch(url, { signal: AbortSignal.timeout(2000) })
+    return response.ok ? null : `${url} answered ${response.status} ${await response.text()}`
+  } catch (error) {
+    return `${url} did not answer (${messageOf((error as Error).cause ?? error)})`
+  }
 }
 
 /** Excludes the user's settings: their environment and, through a file in the folder, their configuration. */
@@ -111,11 +123,16 @@ export const makeStage = async (settings: Record<string, string>, executable: st
     async serve() {
       const child = start(['serve'], openSync(join(folder, 'serve.log'), 'a'))
       coordinator = child
-      for (let tries = 0; ; tries++) {
-        if (child.exitCode !== null || child.signalCode !== null || tries > 600)
-          throw new DemoError(`the coordinator did not start:\n${readFileSync(join(folder, 'serve.log'), 'utf8')}`)
-        const ready = await fetch(`http://127.0.0.1:${port}/v1/ready`, { signal: AbortSignal.timeout(2000) }).catch(() => null)
-        if (ready?.ok) return
+      const failure = (cause: string): DemoError => {
+        const log = readFileSync(join(folder, 'serve.log'), 'utf8').trim()
+        return new DemoError(`the coordinator ${cause}. ${log === '' ? 'Its log is empty.' : `Its log:\n${log}`}`)
+      }
+      for (const end = performance.now() + startSeconds * 1000; ;) {
+        const exit = child.signalCode ?? child.exitCode
+        if (exit !== null) throw failure(`ended with ${exit} before it was ready`)
+        const why = await whyNotReady(`http://127.0.0.1:${port}/v1/ready`)
+        if (why === null) return
+        if (performance.now() > end) throw failure(`was not ready after ${startSeconds} s: ${why}. If this machine is busy, retry later`)
         await pause(50)
       }
     },

@@ -202,6 +202,68 @@ it.each([
   expect([ran.status, ran.said]).toEqual([125, expect.stringContaining(why)])
 })
 
+it('refreshes no watch during a pause, and afterwards watches the folders made meanwhile', async () => {
+  const refreshed = []
+  const counting = (tree, events) => {
+    const folders = watchFolders(tree, events)
+    return { ...folders, refresh: (paths) => folders.refresh(paths).then(() => refreshed.push(...paths)) }
+  }
+  const pause = async ({ says }) => {
+    home('mkdir .git/rebase-merge; echo paused > a')
+    await says('while a rebase is in progress')
+    expect(refreshed.filter((path) => path === 'a')).toHaveLength(1)
+    home('mkdir empty; rmdir .git/rebase-merge')
+    await has('a', 'paused')
+    home('echo new > empty/file')
+    await has('empty/file', 'new')
+  }
+  expect((await watch(pause, { tuning: { watchFolders: counting } })).status).toBe(0)
+})
+
+it("drops the events of ignored folders in macOS's recursive watch", async () => {
+  home('mkdir out/deep')
+  const seen = []
+  const events = { onChange: (path) => seen.push(path), onProblem: (error) => seen.push(error) }
+  const folders = watchFolders({ root: folder, environment: process.env, excludes: [] }, events, 'darwin')
+  onTestFinished(() => folders.close())
+  await folders.refresh([''])
+  home('touch out/deep/x .git/x; echo edited > src/b')
+  await until(() => seen.includes('src/b'), 'the edit is announced')
+  expect(new Set(seen)).toEqual(new Set(['src/b']))
+})
+
+it.each([
+  ['no', 1, () => ({ refresh: async () => {}, include() {}, close() {} })],
+  ['all', 0, watchFolders],
+])('with %s file events, warns %i times of the edits that scans find', async (_events, warnings, watcher) => {
+  const edit = async () => {
+    for (const text of ['one', 'second', 'the third']) {
+      home(`echo ${text} > a`)
+      await has('a', text)
+    }
+  }
+  const { said } = await watch(edit, { tuning: { watchFolders: watcher, scanMs: 10, unwatchedScanMs: 10 } })
+  expect(said.split('gets no file events').length - 1).toBe(warnings)
+})
+
+it('sends a steady file before one that is being written, and that one in the end', async () => {
+  const ran = await watch(async () => {
+    const grow = () => fs.appendFileSync(join(folder, 'log'), 'x')
+    const writer = setInterval(grow, 1)
+    onTestFinished(() => clearInterval(writer))
+    grow()
+    home('echo steady > a')
+    await until(() => fs.existsSync(join(there, 'log')), 'the growing file arrives')
+    clearInterval(writer)
+    const entries = inBox('cat .leasehold-tree/list').split('\0')
+    expect([inBox('cat a'), entries.findLast((entry) => entry.includes('./a//'))]).toEqual([
+      'steady\n',
+      expect.not.stringContaining('./log//'),
+    ])
+  })
+  expect(ran.status).toBe(0)
+})
+
 it('scans more often if it cannot watch, and says so', async () => {
   const blind = (_tree, { onProblem }) => ({ refresh: async () => onProblem(new Error('ENOSPC')), include() {}, close() {} })
   const editLater = () => Promise.resolve(home('echo scanned > a')).then(() => has('a', 'scanned'))

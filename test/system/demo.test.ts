@@ -23,14 +23,14 @@ const processesOf = (folder: string): number[] => (listPids() ?? []).filter((pid
 
 describe('the demo', () => {
   const running = new Set<ReturnType<typeof start>>()
-  const start = () => {
+  const start = (...flags) => {
     // What the user has set for a coordinator of their own must not matter.
     const env = cleanEnvironment({
       LEASEHOLD_DATABASE_URL: 'postgres://nowhere.invalid/x',
       LEASEHOLD_TOKEN: 'wrong',
       LEASEHOLD_URL: 'none',
     })
-    const child = spawn(process.execPath, ['scripts/demo.ts'], { cwd: root, env, stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(process.execPath, [...flags, 'scripts/demo.ts'], { cwd: root, env, stdio: ['ignore', 'pipe', 'pipe'] })
     let out = ''
     child.stdout.on('data', (chunk: Buffer) => (out += chunk.toString()))
     child.stderr.on('data', (chunk: Buffer) => (out += chunk.toString()))
@@ -96,6 +96,13 @@ describe('the demo', () => {
       'twice',
     ])
     expectNothingLeft(out)
+  })
+
+  it('skips the scenes with process boxes on another platform', { timeout: 180_000 }, async () => {
+    const demo = start('--import', 'data:text/javascript,Object.defineProperty(process, "platform", { value: "darwin" })')
+    expect((await demo.ended)[0], demo.out()).toBe(0)
+    expect(demo.out()).toMatch(/Scenes 1 and 2 are skipped.*Already deleted/s)
+    expect(demo.out()).not.toMatch(/provider +process/)
   })
 
   it('leaves nothing behind after Ctrl-C, in the middle of whatever it does', { timeout: 120_000 }, async () => {

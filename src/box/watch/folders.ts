@@ -1,9 +1,10 @@
 /**
- * Notices changes in a work tree, with one watch for each folder that git does not ignore. A recursive watch would also cover
- * `node_modules`, and a watch for each file would need a descriptor for each on macOS.
+ * Notices changes in the folders of a work tree that git does not ignore. On Linux each has its own watch, because a recursive one would
+ * also walk `node_modules`. macOS gets one recursive watch: there, each closed watch rebuilds a shared stream, and all fail above 4,096.
  */
-import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs'
+import { lstatSync, readdirSync, watch } from 'node:fs'
 import { join, posix } from 'node:path'
+import { parentOf } from '../../model/repo/sync.ts'
 import { isWithin } from '../transfer/paths.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isOwnPath } from '../tree/box-list.ts'
@@ -24,10 +25,21 @@ export interface FolderWatch {
   close(): void
 }
 
+interface Watcher {
+  close(): void
+}
+
+/** Stands for a folder that the recursive watch covers. */
+const covered: Watcher = { close() {} }
+
 const isGone = ({ code }: NodeJS.ErrnoException): boolean => code === 'ENOENT' || code === 'ENOTDIR'
 
-export const watchFolders = ({ root, environment, excludes }: WorkTree, { onChange, onProblem }: FolderEvents): FolderWatch => {
-  const watchers = new Map<string, FSWatcher>()
+export const watchFolders = (
+  { root, environment, excludes }: WorkTree,
+  { onChange, onProblem }: FolderEvents,
+  platform = process.platform,
+): FolderWatch => {
+  const watchers = new Map<string, Watcher>()
   const isWanted = (path: string): boolean => posix.basename(path) !== '.git' && !isOwnPath(path)
   const attempt = <T>(work: () => T): T | undefined => {
     try {
@@ -37,13 +49,19 @@ export const watchFolders = ({ root, environment, excludes }: WorkTree, { onChan
       return undefined
     }
   }
+  const start = (folder: string, options: { recursive: boolean }): Watcher | undefined => {
+    const onEvent = (_kind: string, name: string | null): void => {
+      const path = name ? posix.join(folder, name) : folder
+      const isInIgnoredFolder = options.recursive && !watchers.has(parentOf(path))
+      if (isWanted(path) && !isInIgnoredFolder) onChange(path)
+    }
+    return attempt(() => watch(join(root, folder), options, onEvent).on('error', onProblem))
+  }
+  const isRecursive = platform === 'darwin'
+  const wholeTree = isRecursive ? start('', { recursive: true }) : undefined
   /** The earlier watch ends only after the new one has begun, so that no event is lost. */
   const open = (folder: string): void => {
-    const onEvent = (_kind: string, name: string | null): void => {
-      const path = name === null ? folder : posix.join(folder, name)
-      if (isWanted(path)) onChange(path)
-    }
-    const watcher = attempt(() => watch(join(root, folder), onEvent).on('error', onProblem))
+    const watcher = isRecursive ? covered : start(folder, { recursive: false })
     watchers.get(folder)?.close()
     if (watcher) watchers.set(folder, watcher)
     else watchers.delete(folder)
@@ -81,6 +99,7 @@ export const watchFolders = ({ root, environment, excludes }: WorkTree, { onChan
       for (const folder of folders) if (!watchers.has(folder)) open(folder)
     },
     close() {
+      wholeTree?.close()
       for (const watcher of watchers.values()) watcher.close()
     },
   }

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../client/errors.ts'
 import { unlessAborted } from '../../lib/deadline.ts'
 import type { Install } from '../../model/repo/defaults.ts'
+import { hasUnannounced } from '../../model/repo/watch.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { someOf } from '../transfer/report.ts'
@@ -44,11 +45,13 @@ const checkMs = 2000
 const lastSyncMs = 2000
 /** More paths are slower to name than to scan. */
 const mostHints = 200
+/** After so many scans have found unannounced edits, the file system's events count as incomplete. */
+const mostSurprises = 2
 
 export type WatchEnd = Extract<Sending, { kind: 'other-branch' | 'other-checkout' }> | { kind: 'failed'; why: string }
 
 /** The changed paths that wait for the next step. */
-const openHints = (signal: AbortSignal): { add(path: string): void; take(waitMs: number): Promise<string[]> } => {
+const openHints = (signal: AbortSignal): { add(path: string): void; peek(): string[]; take(waitMs: number): Promise<string[]> } => {
   const paths = new Set<string>()
   let wake = (): void => {}
   signal.addEventListener('abort', () => wake())
@@ -57,6 +60,7 @@ const openHints = (signal: AbortSignal): { add(path: string): void; take(waitMs:
       paths.add(paths.size < mostHints ? path : '')
       wake()
     },
+    peek: () => [...paths],
     async take(waitMs) {
       if (paths.size === 0 && !signal.aborted)
         await new Promise<void>((resolve) => {
@@ -95,12 +99,13 @@ export const watchTree = async (
   const gitFolder = await readGitFolder(synced.tree)
   const hints = openHints(signal)
   let events: 'complete' | 'incomplete' = 'complete'
+  const scanMoreOften = (warning: string): void => {
+    if (events === 'complete') reporter.warn(warning)
+    events = 'incomplete'
+  }
   const folderEvents: FolderEvents = {
     onChange: (path) => hints.add(path),
-    onProblem(error) {
-      if (events === 'complete') reporter.warn(`--watch cannot watch every folder, so it scans the work tree more often: ${error.message}`)
-      events = 'incomplete'
-    },
+    onProblem: (error) => scanMoreOften(`--watch cannot watch every folder, so it scans the work tree more often: ${error.message}`),
   }
   const folders = tuning.watchFolders(synced.tree, folderEvents)
   const sending = new AbortController()
@@ -117,12 +122,19 @@ export const watchTree = async (
   }
 
   const due = { scan: 0, check: 0 }
+  let pause: { since: number; isReported: boolean } | undefined
+  let surprises = 0
   const step = async (paths: string[]): Promise<Sending> => {
     const began = performance.now()
     const isScan = paths.includes('') || began >= due.scan
     const hasNewRules = paths.some((path) => posix.basename(path) === '.gitignore')
-    await folders.refresh(hasNewRules ? [''] : paths)
+    if (!pause) await folders.refresh(hasNewRules ? [''] : paths)
     const outcome = await options.call(() => sender.send(isScan ? [''] : paths))
+    if (isScan && !pause && outcome.kind === 'sent' && hasUnannounced(outcome.paths, [...paths, ...hints.peek()])) surprises += 1
+    if (surprises >= mostSurprises)
+      scanMoreOften(
+        "--watch gets no file events for some edits, so it scans the work tree more often. Under WSL, move the work tree from /mnt to Linux's own disk",
+      )
     const tookMs = outcome.kind === 'sent' && outcome.paths.length === 0 ? performance.now() - began : 0
     const pauseMs = events === 'complete' ? Math.max(tuning.scanMs, 100 * tookMs) : Math.max(tuning.unwatchedScanMs, 5 * tookMs)
     if (isScan || performance.now() + pauseMs < due.scan) due.scan = performance.now() + pauseMs
@@ -132,7 +144,6 @@ export const watchTree = async (
   // The first scan finds the edits since the run's own sync.
   hints.add('')
   let failures = 0
-  let pause: { since: number; isReported: boolean } | undefined
   try {
     for (;;) {
       const paths = await hints.take(Math.min(checkMs, tuning.scanMs))
@@ -145,10 +156,13 @@ export const watchTree = async (
       signal.throwIfAborted()
       if (outcome.kind === 'sent') {
         if (pause?.isReported) reporter.notice('--watch is sending edits again')
+        // No watch was refreshed during the pause, so its paths take one more step.
+        for (const path of [...(pause ? paths : []), ...outcome.postponed]) hints.add(path)
         failures = 0
         pause = undefined
         warnIfRestartIsNeeded(context, options.install, outcome.paths)
         if (outcome.paths.length > 0) options.onSent()
+        else if (outcome.postponed.length > 0) await sleep(pausedMs, undefined, { signal })
         continue
       }
       if (outcome.kind === 'failed') failures += 1

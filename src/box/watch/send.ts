@@ -1,10 +1,10 @@
 /** One step of a watch: sends those of some paths that have changed at home, through the ordinary sync. */
 import { lstatSync } from 'node:fs'
-import { join, posix } from 'node:path'
+import { join } from 'node:path'
 import type { Head } from '../../model/repo/return-check.ts'
 import { wereReplacedSince } from '../../model/repo/sharing.ts'
 import { foldersOf, isCovered } from '../../model/repo/sync.ts'
-import { filesOverLimit, needsOtherBox } from '../../model/repo/watch.ts'
+import { affectsWholeTree, filesOverLimit, needsOtherBox } from '../../model/repo/watch.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { someOf } from '../transfer/report.ts'
@@ -22,7 +22,8 @@ import type { FolderWatch } from './folders.ts'
 import { readPause } from './git-state.ts'
 
 export type Sending =
-  | { kind: 'sent'; paths: string[] }
+  /** `postponed`: files that are being written, and must be tried again. */
+  | { kind: 'sent'; paths: string[]; postponed: string[] }
   /** Nothing was sent, and the same paths must be tried again. */
   | { kind: 'paused'; why: string }
   | { kind: 'other-branch'; head: Head }
@@ -37,6 +38,9 @@ class Cancelled extends Error {
     this.outcome = outcome
   }
 }
+
+/** Ends a sync that may have read half of a file, before it changes the box. */
+class UnsteadyRead extends Error {}
 
 export interface SenderOptions {
   /** As the run's own sync read and left them. */
@@ -74,7 +78,7 @@ const cacheRecord = (file: string): { read(): SyncRecord; forget(): void; keep(r
 
 /** An editor that saves in place empties the file first. */
 const truncatedMs = 100
-/** A file that is written all the time must not hold back the others. */
+/** A file that is written all the time is sent as it is after so many tries. */
 const mostUnsteadyTries = 5
 
 const isBeingWritten = ({ root, files }: WorkTree, path: string): boolean => {
@@ -90,7 +94,7 @@ export const openSender = (context: BoxContext, connection: Connection, options:
   const pairing = { ...pairingOf(context, connection), limitBytes }
   const records = cacheRecord(pairing.record)
   const named = new Set<string>()
-  let unsteadyTries = 0
+  let unsteadyTries = new Map<string, number>()
   let lastBranch = options.record.head?.branch
   // A session takes no turn until it is introduced, so the next one can wait ready.
   let spare: SyncSession | undefined = startSession(connection.shell(signal))
@@ -115,7 +119,7 @@ export const openSender = (context: BoxContext, connection: Connection, options:
     return changed.filter((path) => !large.has(path))
   }
   const readChanges = async (hints: readonly string[]): Promise<{ tree: WorkTree; paths: string[] }> => {
-    const isWhole = hints.some((path) => path === '' || posix.basename(path) === '.gitignore')
+    const isWhole = hints.some(affectsWholeTree)
     const tree = await rereadWorkTree(first, isWhole ? undefined : hints)
     folders.include(foldersOf(tree.files.keys()))
     const tops = new Set(isWhole ? ['.'] : hints)
@@ -123,9 +127,10 @@ export const openSender = (context: BoxContext, connection: Connection, options:
       tree,
       changedAtHome(tree, records.read().sent, (path) => isCovered(path, tops) && !path.startsWith('.git/')),
     )
-    const wanted = new Set(paths)
-    return { tree: { ...tree, files: new Map([...tree.files].filter(([path]) => wanted.has(path))) }, paths }
+    return { tree, paths }
   }
+  const mustWait = (tree: WorkTree, path: string): boolean =>
+    (unsteadyTries.get(path) ?? 0) < mostUnsteadyTries && isBeingWritten(tree, path)
   const partialSync = (tree: WorkTree, paths: string[]): PartialSync => ({
     paths,
     takeSession() {
@@ -142,29 +147,35 @@ export const openSender = (context: BoxContext, connection: Connection, options:
     async beforeSending({ history }) {
       if (wereReplacedSince(options.record, history)) throw new Cancelled({ kind: 'other-checkout' })
       await checkGit(paths)
-      const unsteady = unsteadyTries < mostUnsteadyTries ? paths.find((path) => isBeingWritten(tree, path)) : undefined
-      unsteadyTries = unsteady === undefined ? 0 : unsteadyTries + 1
-      if (unsteady !== undefined) throw new Cancelled({ kind: 'paused', why: `${unsteady} is being written` })
+      if (paths.some((path) => mustWait(tree, path))) throw new UnsteadyRead()
     },
   })
+  /** Sends the paths that are not being written. @returns those paths */
+  const sendSteady = async (read: WorkTree, changed: string[]): Promise<Set<string>> => {
+    const steady = new Set(changed.filter((path) => !mustWait(read, path)))
+    if (steady.size === 0) return steady
+    const tree = { ...read, files: new Map([...read.files].filter(([path]) => steady.has(path))) }
+    const partial = partialSync(tree, [...steady])
+    try {
+      const synced = await syncTree(connection.shell(signal), () => Promise.resolve(tree), { ...pairing, partial })
+      for (const text of synced.warnings) pairing.warn(text)
+      return steady
+    } catch (error) {
+      if (error instanceof UnsteadyRead) return await sendSteady(tree, [...steady])
+      throw error
+    } finally {
+      if (!signal.aborted) spare ??= startSession(connection.shell(signal))
+    }
+  }
   const send = async (hints: readonly string[]): Promise<Sending> => {
     const { tree, paths } = await readChanges(hints)
     const pause = readPause(first.root, gitFolder, paths)
     if (paths.length > 0 && pause !== null) return { kind: 'paused', why: pause }
-    if (paths.length === 0) {
-      if (hints.includes('')) await checkGit(paths)
-      return { kind: 'sent', paths }
-    }
-    try {
-      const synced = await syncTree(connection.shell(signal), () => Promise.resolve(tree), {
-        ...pairing,
-        partial: partialSync(tree, paths),
-      })
-      for (const text of synced.warnings) pairing.warn(text)
-      return { kind: 'sent', paths }
-    } finally {
-      if (!signal.aborted) spare ??= startSession(connection.shell(signal))
-    }
+    if (paths.length === 0 && hints.includes('')) await checkGit(paths)
+    const sent = await sendSteady(tree, paths)
+    const postponed = paths.filter((path) => !sent.has(path))
+    unsteadyTries = new Map(postponed.map((path) => [path, (unsteadyTries.get(path) ?? 0) + 1]))
+    return { kind: 'sent', paths: [...sent], postponed }
   }
   return {
     send: (hints) => send(hints).catch((error: unknown) => (error instanceof Cancelled ? error.outcome : Promise.reject(error))),

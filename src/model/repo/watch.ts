@@ -1,6 +1,7 @@
 /** Decides what `run --watch` does after a change at home. */
 import { isSharedByBranches, isTreeName } from '../lease/tree-name.ts'
 import type { Head } from './return-check.ts'
+import { isCovered } from './sync.ts'
 
 const isDetached = ({ branch, commit }: Head): boolean => branch === commit
 
@@ -29,6 +30,15 @@ export const whyPaused = ({ isRebasing, isIndexLocked, indexWrittenMs, oldestCha
   if (isIndexLocked) return "git's index.lock exists"
   const isIndexFresh = indexWrittenMs >= oldestChangeMs && Math.abs(nowMs - indexWrittenMs) < headLagMs
   return isIndexFresh ? 'git is changing the work tree' : null
+}
+
+/** Whether a change at this path can affect any file. The empty path stands for the whole tree. */
+export const affectsWholeTree = (path: string): boolean => /^$|(^|\/)\.gitignore$/.test(path)
+
+/** Whether a scan has found an edit that no file event announced. */
+export const hasUnannounced = (edited: readonly string[], announced: readonly string[]): boolean => {
+  const tops = new Set(announced)
+  return !announced.some(affectsWholeTree) && edited.some((path) => !isCovered(path, tops))
 }
 
 /** How much an edit adds to a reused box's TTL: up to what a run would give it, once less than half of that is left. */
