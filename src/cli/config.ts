@@ -8,7 +8,6 @@ import { environmentOf, settingNames, shownValue } from '../model/settings/confi
 import { ineffectiveSettings, projectsWithoutBackend } from '../model/settings/ineffective.ts'
 import type { SweepSettings } from '../model/settings/sweep.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
-import { checkDeclared } from './settings/declared.ts'
 import { messageOf } from './support/errors.ts'
 import { examples, withAppSet, withConnection, withJson } from './support/options.ts'
 import { readPruneSettings } from './prune/config.ts'
@@ -67,7 +66,8 @@ export const define = (command: Command, cli: Cli): void => {
     const settings = await cli.settings({ ...flags, unapproved: 'use' })
     if (settings.backends.value !== null) {
       const data = settings.data.value
-      checkDeclared(settings, await loadProviders({ dataFolder: data, boxesFolder: data, installation: '' as InstallationId }))
+      const { checkDeclared } = await import('./settings/declared.ts')
+      await checkDeclared(settings, await loadProviders({ dataFolder: data, boxesFolder: data, installation: '' as InstallationId }))
     }
     const coordinator = findCoordinator(settings)
     const token = coordinator ? findToken(settings, coordinator) : null

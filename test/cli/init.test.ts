@@ -64,3 +64,12 @@ it('serve starts with the declared backends alone, and refuses an invalid one', 
   const { body } = await request(coordinator, coordinator.token(), 'GET', '/v1/backends')
   expect(body.backends).toMatchObject([{ name: 'sim', isDefault: true }])
 })
+
+it.each([
+  ['prices: {default: 0.10}', 0],
+  ['prices: {default: 0,10}', 2],
+  ['onMissingMember: maybe', 2],
+])('admin config exits for a backend with %s with %i', async (setting, status) => {
+  writeFileSync(file, `backends:\n  sim: { provider: simulated, config: { currency: USD, ${setting} } }\n`)
+  expect((await box.run(['admin', 'config', '--config', file])).status).toBe(status)
+})
