@@ -14,7 +14,7 @@ export interface Reporter {
   /** Something that even a quiet caller shows, such as the log of a failed setup script. */
   notice(text: string): void
   warn(text: string, about?: 'transfer'): void
-  /** Wraps a step that may take a while. @param detail its latest line of output */
+  /** Wraps a step that may take a while. @param detail its latest line of output, or the names of the services */
   during<T>(step: Step, work: Promise<T>, detail?: () => string): Promise<T>
 }
 

@@ -25,7 +25,8 @@ export const ensureServices = async (
     const { folder } = claims.privateFiles(lease.id)
     const note = join(folder, 'services-ready')
     const checked = existsSync(note) ? readFileSync(note, 'utf8') : ''
-    const startTimes = await reporter.during('services', (await docker()).startServices(access, { checked, onStart, signal }))
+    const starting = (await docker()).startServices(access, { checked, onStart, signal })
+    const startTimes = await reporter.during('services', starting, () => Object.keys(access.services).join(' and '))
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     writeFileSync(note, startTimes)
   } catch (error) {

@@ -7,7 +7,7 @@ import { leasePath } from '../client/leases.ts'
 import { hex } from '../lib/ids.ts'
 import { cappedFields } from '../model/lease/clocks.ts'
 import { slugify } from '../model/lease/slug.ts'
-import type { BackendView, LeaseAnswer } from '../model/wire/index.ts'
+import type { BackendView, LeaseAnswer, LeaseView } from '../model/wire/index.ts'
 import { providerNames } from '../providers/registry.ts'
 import { createClaimedLease, type Created } from './create.ts'
 import type { Direct } from './direct/types.ts'
@@ -35,15 +35,25 @@ export interface AcquireOptions {
 }
 
 const progressMs = 1000
+/** The provider's reason for a slow service reads like a failure, so it is shown only after so many polls. */
+const patientPolls = 45
+
+/** A box that exists, but is not ready, waits for its services. */
+const awaitedServices = ({ state, cloudID, services }: LeaseView): string[] | undefined =>
+  state === 'provisioning' && cloudID !== null ? services : undefined
 
 const followProgress = async ({ client, direct }: Holder, id: string, { signal, onProgress }: AcquireOptions): Promise<void> => {
   if (!onProgress) return
+  let servicePolls = 0
   for (;;) {
     await sleep(progressMs, undefined, { signal })
     const answer = await client.get<LeaseAnswer>(leasePath(id), { signal }).catch(() => null)
     // A direct create reports its failure only after the rollback, which can take minutes.
     const failure = direct ? answer?.lease.failureError : null
-    onProgress(failure ? `rolling back, because ${failure.replaceAll(': ', ' - ')}` : answer?.lease.progress)
+    const services = answer && awaitedServices(answer.lease)
+    if (services) servicePolls += 1
+    const progress = services && servicePolls <= patientPolls ? `waiting for ${services.join(' and ')}` : answer?.lease.progress
+    onProgress(failure ? `rolling back, because ${failure.replaceAll(': ', ' - ')}` : progress)
   }
 }
 

@@ -3,7 +3,7 @@ import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, statSync, writeF
 import { join } from 'node:path'
 import { invalidInput } from '../box/errors.ts'
 import { isGone } from '../box/lease/get.ts'
-import { currentBranch } from '../box/transfer/git.ts'
+import { currentBranch, gitIn } from '../box/transfer/git.ts'
 import type { LeaseRequest } from '../client/create.ts'
 import { ApiError } from '../client/errors.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
@@ -13,6 +13,7 @@ import {
   differingAspects,
   forAllBranches,
   isSharedByBranches,
+  namesBranch,
   thisTree,
   treeName,
   treePrefix,
@@ -71,6 +72,14 @@ export const withTreeName = async (holder: Holder, { reuseScope, ...request }: T
     options: { withholdToken, labels, slug },
   })
   return { ...request, reuse: reuseScope === 'worktree' && branch !== '' ? forAllBranches(reuse) : reuse }
+}
+
+/** A name has only a hash of its branch, so each of the work tree's branches is tried. @returns null if none matches */
+export const branchOfName = async (holder: Holder, reuse: string): Promise<string | null> => {
+  const place = placeOf(holder)
+  if (namesBranch(reuse, place, '')) return 'detached'
+  const listed = await gitIn(holder.folder, holder.environment)(['for-each-ref', '--format=%(refname:lstrip=2)', 'refs/heads'])
+  return listed.split('\n').find((branch) => namesBranch(reuse, place, `${branch}\n`)) ?? null
 }
 
 const pageSize = 500

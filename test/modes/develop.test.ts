@@ -21,7 +21,7 @@ const launch = ({ root, environment }, words, from = 'a') => {
   const run = startProgram([executable, 'run', '--trust', ...words], { cwd: join(root, from), env: environment })
   onTestFinished(() => void run.child.kill('SIGKILL'))
   const address = async (port) => {
-    const find = () => new RegExp(`port ${port} is at (http://[\\w.]+:\\d+)`).exec(run.said.err)?.[1]
+    const find = () => new RegExp(`port ${port} is at (http://localhost:\\d+)`).exec(run.said.err)?.[1]
     await until(() => find() !== undefined || run.child.exitCode !== null, `it prints the address of ${port}`)
     return find() ?? Promise.reject(new Error(run.said.err))
   }
@@ -94,6 +94,7 @@ withDocker('developing in a box', () => {
       await ok('run -- true')
       home('git checkout -qb second')
       expect((await ok('run -- true')).err).toContain('set "reuse: worktree"')
+      expect((await ok('list')).out.match(/\((main|second)\)/g).toSorted()).toEqual(['(main)', '(second)'])
       await ok('stop --reuse .')
 
       configure(world, { install, reuse: 'worktree' })

@@ -21,7 +21,8 @@ const progressColumns = 14
 
 /** A line that wraps could not be erased, and other characters than ASCII may take two columns. */
 const stepText = (cli: Cli, step: Step, detail: string): string => {
-  const text = detail === '' ? stepNames[step] : `${stepNames[step]}: ${detail.replaceAll(/[^ -~]+/g, ' ')}`
+  const prefix = step === 'services' ? 'Waiting for' : `${stepNames[step]}:`
+  const text = detail === '' ? stepNames[step] : `${prefix} ${detail.replaceAll(/[^ -~]+/g, ' ')}`
   return text.slice(0, Math.max(stepNames[step].length, (cli.io.columns ?? 80) - progressColumns))
 }
 

@@ -21,5 +21,8 @@ export const acquireWithProgress = (
   }
   const usersImage = flags['isRepositorysImage'] ? undefined : request.machine?.image
   const acquiring = acquireLease(holder, request, { ...options, usersImage, onProgress: flags['quiet'] ? undefined : show })
-  return cli.waiting(flags, () => printable(shown ?? 'Creating the box'), acquiring)
+  // A reused box exists already, and a new one may be running while its services start.
+  const awaited = ['the box', ...Object.keys(request.services ?? {})]
+  const usual = request.reuse === undefined && awaited.length === 1 ? 'Creating the box' : `Waiting for ${awaited.join(' and ')}`
+  return cli.waiting(flags, () => printable(shown ?? usual).replace(/^./, (first) => first.toUpperCase()), acquiring)
 }

@@ -1,5 +1,4 @@
 /** What `lease …` and the short commands do alike. */
-import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { ensureServicesOf } from '../../box/services.ts'
 import { beat } from '../../client/heartbeat.ts'
@@ -22,6 +21,7 @@ import { describeLease, isHistory, isLeftToOther, leaseColumns, reuseColumn } fr
 import { checkAccess, requireLivePoolBox } from '../../box/lease/get.ts'
 import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
+import { describeWorkTrees } from './work-trees.ts'
 import { leasesWithBoxes } from './remaining-boxes.ts'
 import { idleSeconds, leaseRequest, withLeaseOptions } from './request.ts'
 
@@ -111,14 +111,15 @@ export const defineList = (command: Command, cli: Cli): void => {
       ...(others > 0 ? [`${others} owned by another installation since a fork`] : []),
     ]
     const keeper = keepClaims(cli, session)
-    const folderOf = (id: string): string | null => {
-      const read = keeper.store.read(id)
-      return 'claim' in read ? read.claim.repoRoot + (existsSync(read.claim.repoRoot) ? '' : ' (missing)') : null
-    }
+    const trees = await describeWorkTrees(holderOf(cli, session, flags), flags.json ? [] : shown)
     cli.list(
       flags,
       shown,
-      [...leaseColumns(cli.io.now(), (lease) => isEndless(session, lease)), ...reuseColumn(shown, folderOf), ...unknownColumn(shown)],
+      [
+        ...leaseColumns(cli.io.now(), (lease) => isEndless(session, lease)),
+        ...reuseColumn(shown, (id) => trees.get(id) ?? null),
+        ...unknownColumn(shown),
+      ],
       await emptyText(
         flags,
         shown,

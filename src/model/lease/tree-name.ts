@@ -19,9 +19,14 @@ export const treePrefix = (place: string): string => `tree:${sha256(place).slice
 const withSortedKeys = (_key: string, value: unknown): unknown =>
   typeof value === 'object' && value !== null ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1))) : value
 
+const hashOf = (place: string, value: unknown): string => sha256(JSON.stringify([place, value], withSortedKeys)).slice(0, 8)
+
 /** Each hash includes the place, so it reveals no service's password, and an attacker cannot choose a branch name that collides. */
 export const treeName = (place: string, variant: Variant): string =>
-  treePrefix(place) + aspects.map((aspect) => sha256(JSON.stringify([place, variant[aspect]], withSortedKeys)).slice(0, 8)).join('.')
+  treePrefix(place) + aspects.map((aspect) => hashOf(place, variant[aspect])).join('.')
+
+export const namesBranch = (name: string, place: string, branch: string): boolean =>
+  name.startsWith(treePrefix(place) + hashOf(place, branch))
 
 export const forAllBranches = (name: string): string => name.replace(/[\da-f]{8}(?=\.)/, anyBranch)
 
