@@ -33,6 +33,7 @@ interface InstallOptions {
   signal: AbortSignal
   /** What to do if the install is due. Default: `run`. */
   ifDue?: 'run' | 'sync-first'
+  onStart?: () => void
   /** Called after the command has run, also if it failed. */
   onRun?: () => Promise<void>
 }
@@ -45,7 +46,7 @@ export const installIfChanged = async (
   { folder, reporter }: BoxContext,
   connection: Connection,
   { run, files }: Install,
-  { variables, signal, ifDue = 'run', onRun }: InstallOptions,
+  { variables, signal, ifDue = 'run', onStart, onRun }: InstallOptions,
 ): Promise<'installed' | 'sync-first'> => {
   const { access } = connection
   const command = Array.isArray(run) ? run : ['sh', '-ec', run]
@@ -56,7 +57,10 @@ export const installIfChanged = async (
   const stdout = new Writable({
     write(chunk: Buffer, _encoding, done) {
       hasStarted = true
-      if (chunk.includes('\n')) reporter.info(`installing dependencies with ${name}`)
+      if (chunk.includes('\n')) {
+        reporter.info(`installing dependencies with ${name}`)
+        onStart?.()
+      }
       done()
     },
   })

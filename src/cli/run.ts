@@ -216,6 +216,7 @@ type Prepare = Omit<PrepareOptions, 'signal'>
 const prepareOptions = (options: RunOptions): Prepare => ({
   words: options.words,
   variables: options.variables,
+  hasEnvFile: options.envFrom !== undefined,
   job: options.job,
   sync: options.sync,
   install: options.install,

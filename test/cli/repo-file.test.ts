@@ -78,6 +78,12 @@ it.each([
   ]),
   ['jobs:\n  test:\n    run: x\n    keep: true', ':4: a repository cannot set "keep"'],
   ['env: [LEASEHOLD_TOKEN]', 'cannot set or forward LEASEHOLD_TOKEN'],
+  ['envFrom: .env', 'belongs in a job. Under jobs.NAME, write "envFrom: .env"'],
+  ['ports: [80]', 'belongs in a job. Under jobs.NAME, write "ports: [3000]"'],
+  ['jobs: {test: {run: x, port: 80}}', 'write "ports: [3000]"'],
+  ['jobs: {test: {run: x, ports: [{target: 80, published: 81}]}}', 'LOCAL:PORT'],
+  ['jobs: {test: {run: x, watch: [src]}}', 'write "watch: true"'],
+  ['jobs: {test: {run: x, envFrom: ../.env}}', 'must be below'],
   ['backnd: a', 'did you mean backend?'],
   ['ttl: 90', ':1: ttl: "90" has no unit'],
   ['sync: maybe', 'true, false or git'],
@@ -233,4 +239,44 @@ it("needs approval for a job's syncBack on any backend, and refuses it with --de
   expect(created()).toEqual([])
   await run('run --job format --no-sync-back')
   expect(created()).toHaveLength(1)
+})
+
+it('reads envFrom below env and flags, and only warns of a missing file', async () => {
+  write('env: {B: top}\njobs: {test: {run: x, envFrom: [.env, absent], env: {C: job}}}')
+  write('A=file\nB=file\nC=file\nD=file\nE=file', '.env')
+  write('E=typed', 'other')
+  expect(await run('run --trust --job test -e D=flag --env-from other')).toMatchObject({
+    status: 0,
+    err: expect.stringContaining('absent was not found'),
+  })
+  expect(started[0].variables).toMatchObject({ A: 'file', B: 'top', C: 'job', D: 'flag', E: 'typed' })
+})
+
+it("approves envFrom's path and names, and never its values", async () => {
+  const statusWith = async (path, content, changes) => {
+    write(`backend: ec2\njobs: {test: {run: x, envFrom: ${path}}}`)
+    write(content, path)
+    return (await run('run --job test', changes)).status
+  }
+  const questions = []
+  await statusWith('.env', 'A=canary', { ask: async (text) => questions.push(text) && 'y' })
+  expect(questions).toEqual([expect.stringContaining('forwards A from your .env to the box.')])
+  expect([await statusWith('.env', 'A=2'), await statusWith('.env', 'A=2\nB=1'), await statusWith('other', 'A=2')]).toEqual([0, 2, 2])
+})
+
+it.each([
+  ['../secrets', 2],
+  ['.git', 2],
+  ['config', 0],
+])('exits for an envFrom through a link to %s with %i', async (target, status) => {
+  write('jobs: {test: {run: x, envFrom: link/.env}}')
+  write('A=1', `${target}/.env`)
+  symlinkSync(target, join(root, 'link'))
+  expect((await run('run --trust --job test')).status).toBe(status)
+})
+
+it('keeps a reference under env literal, and says how to forward a variable', async () => {
+  write('env:\n  SECRET: ${SECRET}\n  PASSWORD: pa$word')
+  expect((await run('run --trust -- ls')).err.match(/To forward your own \w+/g)).toEqual(['To forward your own SECRET'])
+  expect(started[0].variables.SECRET).toBe('${SECRET}')
 })

@@ -1,5 +1,5 @@
 /** A caller's use of the tree in a box: the sync and the install. */
-import { statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../client/errors.ts'
@@ -18,7 +18,9 @@ import { readSyncTree, type SyncOptions } from '../transfer/sync-options.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isProcessBox } from '../transport.ts'
 import { parseHistory } from './box-list.ts'
+import { findIgnoredEnvFiles, ignoredEnvText } from './ignored-env.ts'
 import { recordInstall } from './installed.ts'
+import { reportNewFiles } from './new-files.ts'
 import { checkoutFolder, pairingOf } from './pairing.ts'
 import type { SyncRecord } from './record.ts'
 import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
@@ -27,6 +29,7 @@ import { watchPlainCommands } from './running.ts'
 import type { Run } from './session.ts'
 import type { OwnRun } from './sync-back.ts'
 import { type Synced, syncTree } from './sync.ts'
+import type { Pairing } from './turn.ts'
 import { abandonedEdits, newEdits } from './unsaved-edits.ts'
 import { isCurrent } from './update.ts'
 
@@ -35,6 +38,8 @@ export interface TreeOptions {
   install?: Install | undefined
   /** For the install. */
   variables: Record<string, string>
+  /** The checkout's first sync names an ignored `.env`. */
+  hintsAtEnvFile?: boolean
   /** No command has run in the box yet. */
   isUnused: boolean
   /** The sync waits for the runs of other checkouts. */
@@ -67,6 +72,8 @@ export interface Tree {
   watchable?: Watchable | undefined
   /** With `sync.back`: for the return, and the entry that protects the edits until then. */
   returning?: { by: OwnRun; entry: UnsavedEdits } | undefined
+  /** Call it between the run's command and `release`. Never rejects. @param downloads paths and patterns to leave out */
+  nameNewFiles?(downloads: readonly string[], signal: AbortSignal): Promise<void>
   /**
    * Never rejects, and can be called again.
    * @param endWord from the end of the run's command. If it shows that no sync has followed, the box's answer is not awaited
@@ -101,9 +108,12 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
     signal.throwIfAborted()
     if (run?.kind === 'returning' && options.earlierEdits === 'return') await returnEarlierEdits(context, connection, { sync, signal, run })
     const readTree = async (): Promise<WorkTree> => takeCheckedTree(sync, pairing.record) ?? (await readSyncTree(context, sync, ownFolder))
+    const needsHint = options.hintsAtEnvFile && !existsSync(pairing.record)
     const syncing = connection.retrying(session.signal, (shell) => syncTree(shell, readTree, pairing, run))
     const synced = await context.reporter.during('sync', syncing)
     reportTransfer(context.reporter, synced)
+    const envFiles = needsHint ? await findIgnoredEnvFiles(root, context.environment, synced.prefix) : []
+    if (envFiles.length > 0) context.reporter.info(ignoredEnvText(envFiles))
     return synced
   } catch (error) {
     signal.throwIfAborted()
@@ -161,6 +171,19 @@ const watchableOf = ({ tree, record, session }: Synced): Watchable => ({
   wereFilesReplaced: async () => wereReplacedSince(record, (await session.poll()).history) === true,
 })
 
+const newFilesNamer =
+  (pairing: Pairing, synced: Synced): NonNullable<Tree['nameNewFiles']> =>
+  async (downloads, signal) => {
+    const deadline = AbortSignal.timeout(releaseMs)
+    try {
+      await unlessAborted(reportNewFiles(pairing, synced, downloads), AbortSignal.any([signal, deadline]))
+    } catch (error) {
+      // A listing that is still under way would take the answer to the release.
+      if (signal.aborted || deadline.aborted) synced.session.cancel()
+      if (!signal.aborted) pairing.warn(`could not check the box for new files: ${messageOf(error)}`)
+    }
+  }
+
 /** A due install needs the files that an earlier one changed restored, and must not write into another run's `--sync-back`. */
 const installAfter = async (
   context: BoxContext,
@@ -174,7 +197,14 @@ const installAfter = async (
   const isOtherReturning = !synced.returning && (await isReturning(pairing.record))
   const ifDue = isPatched || isOtherReturning ? 'sync-first' : 'run'
   const onRun = (): Promise<void> => recordInstall(connection.shell(signal), pairing, synced)
-  return installIfChanged(context, connection, install, { variables, signal, ifDue, onRun })
+  const { own, others } = await synced.session.facts
+  const onStart = (): void => {
+    if (own.length + others.length > 0)
+      context.reporter.warn(
+        'another command is running in this box, and this install may break it. If it is a server, restart it afterwards',
+      )
+  }
+  return installIfChanged(context, connection, install, { variables, signal, ifDue, onStart, onRun })
 }
 
 const syncAndInstall = async (context: BoxContext, connection: Connection, options: TreeOptions): Promise<Tree | 'sync-first'> => {
@@ -200,7 +230,18 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
     const returning = await returningOf(context, connection, synced, options)
     const { processFile } = await session.facts
     const watchable = options.run?.watches ? watchableOf(synced) : undefined
-    return { subfolder: synced.prefix, record, processFile, client: options.run?.client, watchable, returning, release, abandon }
+    const nameNewFiles = newFilesNamer(pairingOf(context, connection), synced)
+    return {
+      subfolder: synced.prefix,
+      record,
+      processFile,
+      client: options.run?.client,
+      watchable,
+      returning,
+      nameNewFiles,
+      release,
+      abandon,
+    }
   } catch (error) {
     await release()
     throw error

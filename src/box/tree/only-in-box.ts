@@ -9,7 +9,9 @@ import type { Turn } from './turn.ts'
 
 const mostSources = 100
 
-const fetchText = (slug: string, { tree, box }: Sides, paths: readonly string[]): string => {
+type Trees = Pick<Sides, 'tree' | 'box'>
+
+export const fetchText = (slug: string, { tree, box }: Trees, paths: readonly string[]): string => {
   // `cp` would turn a link into a file.
   const regular = new Set(paths.filter((path) => isRegular(box.files.get(path))))
   const others = [...box.files.keys(), ...box.unreturnable.keys(), ...box.ignored, ...box.repositories].filter((path) => !regular.has(path))
@@ -20,27 +22,35 @@ const fetchText = (slug: string, { tree, box }: Sides, paths: readonly string[])
   return `. Fetch ${subject} with "${copyCommand(slug, sources.slice(0, mostSources), tree.root)}"${aboutLinks}`
 }
 
-/** Call it after the edits have returned. @param named the files that the return has reported already */
-export const findOnlyInBox = async (
-  { session, record, pairing }: Turn,
-  sides: Sides,
-  named: readonly NotReturned[],
-): Promise<{ notReturned: NotReturned[]; warnings: string[] }> => {
+/** The files that a command wrote and the checkout lacks. */
+export const pathsOnlyInBox = async (
+  { session, record, pairing }: Pick<Turn, 'session' | 'record' | 'pairing'>,
+  sides: Trees,
+  skipped: ReadonlySet<string>,
+): Promise<string[]> => {
   const { isOverImage } = await session.facts
   const origins = {
     installed: new Map(record.installedFiles),
     copied: new Map(record.copiedFiles),
     imageUntilMs: isOverImage ? pairing.createdMs : -Infinity,
   }
-  const skipped = new Set(named.map(({ path }) => path))
-  const paths = [...sides.box.files]
+  return [...sides.box.files]
     .filter(([path, signature]) => !record.sent.has(path) && !skipped.has(path) && !wasPlaced(path, signature, origins))
     .map(([path]) => path)
     .filter((path) => localHash(sides.tree.root, path) === null)
     .toSorted()
+}
+
+/** Call it after the edits have returned. @param named the files that the return has reported already */
+export const findOnlyInBox = async (
+  turn: Turn,
+  sides: Sides,
+  named: readonly NotReturned[],
+): Promise<{ notReturned: NotReturned[]; warnings: string[] }> => {
+  const paths = await pathsOnlyInBox(turn, sides, new Set(named.map(({ path }) => path)))
   if (paths.length === 0) return { notReturned: [], warnings: [] }
   return {
     notReturned: paths.map((path) => ({ path, reason: 'written by an earlier command', savedTo: null })),
-    warnings: [`files of earlier commands exist only in the box: ${someOf(paths)}${fetchText(pairing.slug, sides, paths)}`],
+    warnings: [`files of earlier commands exist only in the box: ${someOf(paths)}${fetchText(turn.pairing.slug, sides, paths)}`],
   }
 }

@@ -31,19 +31,26 @@ children() {
 }
 # Prints the output of a command, then a NUL, its status and its errors.
 checked() {
-  "$@" 2> "$stage/errors"
+  "$@" 2> "$errors"
   printf '\0%s ' $?
-  head -c 500 "$stage/errors"
+  [ ! -s "$errors" ] || head -c 500 "$errors"
 }
 answer() {
   case $request in
     list) listing ;;
     children | ctimes) checked "$request" ;;
+    names) checked xargs -0 sh -c 'exec find "$@" -mindepth 1 -maxdepth 1 -print0' sh ;;
     paths) cat > /dev/null; checked find . -name node_modules -prune -o -name .git -prune -o -type f -print0 ;;
     users) cat > /dev/null; await_ending_commands; print_users ;;
     read) checked xargs -0 cat ;;
     readlink) checked xargs -0 -n 1 readlink ;;
   esac
+}
+reply() {
+  if [ "$format" = none ]; then head -c "$size" | (answer)
+  elif command -v gzip > /dev/null; then head -c "$size" | unpack | answer | (pack)
+  else head -c "$size" > /dev/null; fi
+  printf %s "$mark"
 }
 newer_than() {
   exec find . -name node_modules -prune -o -name .git -prune -o -name "$stage" -prune -o -type f -newer "$1" "$2" 2> /dev/null
@@ -135,7 +142,7 @@ apply() {
 
 await_ending_commands
 _lh_take_turn .leasehold-sync || exit
-stage=$_lh_turn installed=
+stage=$_lh_turn errors=$_lh_turn/errors installed=
 forget_links
 watched=
 [ ! -d "$links" ] || watched=yes
@@ -154,10 +161,7 @@ printf %s "$mark"
 while read -r request format size second moved archive || exit; do
   case $request in apply | end | leave) break ;; esac
   { echo >> "$stage/progress"; } 2> /dev/null
-  if [ "$format" = none ]; then head -c "$size" | (answer)
-  elif command -v gzip > /dev/null; then head -c "$size" | unpack | answer | (pack)
-  else head -c "$size" > /dev/null; fi
-  printf %s "$mark"
+  reply
 done
 [ "$request" != apply ] || apply || exit
 [ "$request" = leave ] || [ "$kind" = none ] || register_run

@@ -159,9 +159,12 @@ export interface SyncSession {
    * @returns the `sent` paths of which only the change time differs
    */
   list(others: readonly string[], sent: ReadonlyMap<string, Sent>, onBox: Map<string, Signature | null>): Promise<ChangeTimes>
-  /** Lists folders, inode change times or the paths of all files, or reads files or links. `problem` is set if the output is incomplete. */
+  /**
+   * Lists folders with or without signatures, inode change times or the paths of all files, or reads files or links. A run can also ask
+   * after its turn. `problem` is set if the output is incomplete.
+   */
   query(
-    request: 'children' | 'ctimes' | 'paths' | 'read' | 'readlink',
+    request: 'children' | 'names' | 'ctimes' | 'paths' | 'read' | 'readlink',
     paths: readonly string[],
   ): Promise<{ output: Buffer; problem: string | null }>
   /** Ends the turn. @returns null if a file changed after it was listed; nothing was then applied */

@@ -102,14 +102,19 @@ print_users() {
   echo detached
 } 2> /dev/null
 
-# After its turn, a session only renews its run and reports on the others. A release also tells the wrapper that the client has
-# read the large answers. The input ends when the client exits or dies, but not while it is suspended.
+# After its turn, a session only reads, renews its run and reports on the others. A release also tells the wrapper that the client
+# has read the large answers. The input ends when the client exits or dies, but not while it is suspended.
 follow_run() {
   trap '' PIPE
-  while read -r request wrapper; do
+  while read -r request argument size; do
     case $request in
       renew) register_run; continue ;;
-      release) forget_run "$run" command_runs; end_watch; [ -z "$wrapper" ] || kill -URG "$wrapper" ;;
+      release) forget_run "$run" command_runs; end_watch; [ -z "$argument" ] || kill -URG "$argument" ;;
+      names | children | list | read)
+        format=$argument errors=/dev/null
+        [ ! -O "$run" ] || errors=$run/errors
+        reply
+        continue ;;
     esac
     print_users
     printf %s "$mark"

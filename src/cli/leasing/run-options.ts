@@ -13,6 +13,7 @@ interface RunFlags {
   /** An existing lease. */
   id?: string
   job?: string
+  envFrom?: string[]
   detach?: true
   replace?: true
   reclaim?: true

@@ -1,6 +1,6 @@
 /** Asks before `.leasehold.yml` forwards variables or runs code on this machine. Approvals are stored outside the repository. */
-import { namesPlace, type RepoOptions } from '../../model/repo/defaults.ts'
-import { toApprove, type RunsIn } from '../../model/repo/trust.ts'
+import { namesPlace } from '../../model/repo/defaults.ts'
+import { type Applied, toApprove, type RunsIn } from '../../model/repo/trust.ts'
 import type { FleetView } from '../../model/wire/fleets.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import { openClaims } from '../../store/claims.ts'
@@ -29,8 +29,7 @@ const expectedProvider = async (session: Session, flags: Flags): Promise<string 
   return backend?.provider ?? (name === undefined ? fallbackProvider(session) : undefined)
 }
 
-/** @param applied the file's entries that are in effect */
-export const approverOf = (cli: Cli, flags: Flags, file: string, applied: RepoOptions): Approve => {
+export const approverOf = (cli: Cli, flags: Flags, file: string, applied: Applied): Approve => {
   // The create reports a failure better.
   const predict = (session: Session, by: Flags): Promise<string | void> => expectedProvider(session, by).catch(() => {})
   const runsIn = async (session: Session, provider: string | undefined): Promise<RunsIn> => {

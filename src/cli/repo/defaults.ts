@@ -16,6 +16,7 @@ import { usageError } from '../support/errors.ts'
 import { type Approve, approverOf } from './approval.ts'
 import { readRepoFile, type RepoFile } from '../../leasing/repo/file.ts'
 import { defaultKeys, variablesOf } from '../../leasing/repo/keys.ts'
+import { readJobEnvFiles, warnOfReferences } from './variables.ts'
 
 export const withRepoOptions = (command: Command): Command =>
   command
@@ -138,6 +139,8 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   ])
   const unset = forwardedBy(applied).find((one) => cli.io.environment[one] === undefined)
   if (unset !== undefined) throw usageError(`${file} forwards ${unset}, which is not set here: export it, or pass --env ${unset}=VALUE`)
+  warnOfReferences(cli, file, applied)
+  const fromFiles = readJobEnvFiles(cli, root, applied)
   const { env = {}, sync, run, exclude, install, description: _, ...merged } = layered(applied, given)
   return {
     flags: {
@@ -149,7 +152,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
       ...(exclude?.length ? { exclude } : {}),
       sync: command === 'run' && syncs && sync !== 'git',
       syncGit: sync === 'git',
-      env: Object.entries(env).map(([one, value]) => (value === null ? one : `${one}=${value}`)),
+      env: [...fromFiles.entries, ...Object.entries(env).map(([one, value]) => (value === null ? one : `${one}=${value}`))],
     },
     downloadsAreOptional: applied.download !== undefined && job.download === undefined,
     confinement: applied.download && !flags['trust'] ? { workTree: root, reads: runsCode(applied) ? 'anywhere' : 'work-tree' } : undefined,
@@ -159,6 +162,6 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
     jobs: [...content.jobs.keys()],
     ...(name === undefined ? {} : { startFolder: root }),
     words: run === undefined ? words : commandOf(run, name ?? '', words),
-    approve: approverOf(cli, flags, file, applied),
+    approve: approverOf(cli, flags, file, { ...applied, envFiles: fromFiles.files }),
   }
 }

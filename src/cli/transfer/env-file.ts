@@ -1,6 +1,6 @@
 /**
- * Reads the `.env` file of `--env-from`. Node's `parseEnv` would cut a password at `#`, take an indented comment for a variable, and skip
- * a broken line in silence. Errors never show a line's text, which may be a secret.
+ * Reads the `.env` file of `--env-from` or `envFrom`. Node's `parseEnv` would cut a password at `#`, take an indented comment for a
+ * variable, and skip a broken line in silence. Errors never show a line's text, which may be a secret.
  */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -14,19 +14,19 @@ const quotedValue = /[^\S\n]*(?:"((?:[^"\\]|\\[^])*)"|'([^']*)'|`([^`]*)`)[^\S\n
 const plainValue = /(?![^\S\n]*["'`])[^\n]*/y
 const escapes: Record<string, string> = { n: '\n', r: '\r', t: '\t', '"': '"', '\\': '\\', $: '$' }
 
-const readText = (path: string, folder: string): string => {
+const readText = (path: string, folder: string, option: string): string => {
   try {
     const text = decodeText(readFileSync(resolve(folder, path)))
     if (text === null || text.includes('\0')) throw new Error('it is not text; save it as UTF-8')
     return text.replaceAll(/\r\n?/g, '\n')
   } catch (error) {
-    throw usageError(`--env-from cannot read ${path}: ${messageOf(error)}`)
+    throw usageError(`${option} cannot read ${path}: ${messageOf(error)}`)
   }
 }
 
 /** `${NAME}` is filled in from earlier lines, never from this machine's environment. @returns entries as for `--env` */
-export const readEnvFile = (path: string, folder: string, warn: (text: string) => void): string[] => {
-  const text = readText(path, folder)
+export const readEnvFile = (path: string, folder: string, warn: (text: string) => void, option = '--env-from'): string[] => {
+  const text = readText(path, folder, option)
   const variables = new Map<string, string>()
   let at = 0
   const take = (pattern: RegExp): RegExpExecArray | null => {
@@ -35,7 +35,7 @@ export const readEnvFile = (path: string, folder: string, warn: (text: string) =
     at += match?.[0].length ?? 0
     return match
   }
-  const place = (): string => `--env-from ${path}:${text.slice(0, at).split('\n').length}`
+  const place = (): string => `${option} ${path}:${text.slice(0, at).split('\n').length}`
   const refuse = (problem: string): never => {
     throw usageError(`${place()}: ${problem}`)
   }

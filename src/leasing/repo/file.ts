@@ -7,16 +7,27 @@ import { settingNames } from '../../model/settings/config.ts'
 import { readYamlFile } from '../settings/config-file.ts'
 import { invalidInput } from '../../box/errors.ts'
 import { messageOf } from '../../client/errors.ts'
-import { defaultKeys, jobKeys, jobName } from './keys.ts'
+import { defaultKeys, jobKeyForms, jobKeys, jobName } from './keys.ts'
 
 export interface RepoFile {
   defaults: RepoOptions
   jobs: Map<string, RepoOptions>
 }
 
-const userOnly = new Set([...settingNames, 'keep', 'keepOnFailure', 'downloadTo', 'download-to', 'envFrom', 'env-from', 'config', 'trust'])
+const userOnly = new Set([...settingNames, 'keep', 'keepOnFailure', 'downloadTo', 'download-to', 'config', 'trust'])
+
+/** The names that flags and Compose have for a job's keys. */
+const otherNames = new Map([
+  ...['port', 'expose', 'target', 'published'].map((name) => [name, 'ports'] as const),
+  ...['env-from', 'env_from', 'env_file', 'envFile'].map((name) => [name, 'envFrom'] as const),
+  ['develop', 'watch'],
+  ['command', 'run'],
+])
 
 const whyUnknown = (name: string, known: string[]): string => {
+  const [meant, form] = Object.entries(jobKeyForms).find(([one]) => one === (otherNames.get(name) ?? name)) ?? []
+  if (meant !== undefined)
+    return `${meant === name ? `"${name}" belongs in a job` : `unknown key "${name}"`}. Under jobs.NAME, write ${form}`
   if (userOnly.has(name)) return `a repository cannot set "${name}". Remove it, and use a flag or your own leasehold.yml`
   const near = nearest(name.toLowerCase(), known)
   return `unknown key "${name}"; ${near === null ? `the keys are ${known.join(', ')}` : `did you mean ${near}?`}`

@@ -58,7 +58,7 @@ const command = (value: unknown): RepoOptions['run'] => {
   return Array.isArray(value) ? words : words[0]
 }
 
-const installFile = (path: string): string =>
+const repositoryFile = (path: string): string =>
   (path.includes('\n') ? null : relativePath(path)) ??
   refuse(`${JSON.stringify(path)} must be below the repository's root, without ".." or a leading "/"`)
 
@@ -69,10 +69,31 @@ const install = (value: unknown): Install | false => {
   const [unknown] = Object.keys(rest)
   if (unknown !== undefined) refuse(`unknown key "${unknown}"; the keys are run, files`)
   if (run == null || files == null) refuse(expected)
-  return { run: command(run) ?? '', files: list(files).map(installFile) }
+  return { run: command(run) ?? '', files: list(files).map(repositoryFile) }
 }
 
+/** How the keys that only a job can have are written. */
+export const jobKeyForms = {
+  run: '"run: COMMAND"',
+  description: '"description: TEXT"',
+  envFrom: '"envFrom: .env", or a list of files',
+  syncBack: '"syncBack: true"',
+  watch: '"watch: true", which covers every synced file; "exclude" leaves paths out',
+  ports: '"ports: [3000]", with PORT, LOCAL:PORT, :PORT or auto',
+}
+
+const refuseForm = (name: keyof typeof jobKeyForms, problem: string): never => refuse(`${problem}. In a job, write ${jobKeyForms[name]}`)
+
+const hasMapping = (value: unknown): boolean => [value].flat().some(isMapping)
+
+const watch = (value: unknown): boolean =>
+  (typeof value === 'string' ? switchOf(word(value)) : null) ?? refuseForm('watch', 'expected true or false')
+
+const envFrom = (value: unknown): string[] =>
+  hasMapping(value) ? refuseForm('envFrom', 'expected a path') : list(value).map(repositoryFile)
+
 const ports = (value: unknown): string[] | undefined => {
+  if (hasMapping(value)) refuseForm('ports', "a port is not a mapping; Compose's published is LOCAL, and its target is PORT")
   const texts = list(value).map((text) => (text === autoPorts || parsePort(text) ? text : refuse(`${invalidPort(text)}, or auto`)))
   return texts.length === 0 ? undefined : texts
 }
@@ -136,9 +157,10 @@ export const defaultKeys = {
 export const jobKeys: Record<keyof RepoOptions, Key> = {
   run: key(command, "A shell script, or a list of a program and its arguments. It starts at the repository's root.", commandShape),
   description: key(scalar, 'What the job does.'),
+  envFrom: key(envFrom, 'Files of variables in the work tree, such as .env. env and flags override them. It needs approval.', strings),
   syncBack: key(boolean, "Sync, and apply the box's edits to the checkout afterwards. It needs approval.", { type: 'boolean' }),
-  watch: key(boolean, 'Sync, and keep sending your edits while the command runs.', { type: 'boolean' }),
-  ports: key(ports, 'Ports to forward to 127.0.0.1: PORT, LOCAL:PORT, :PORT, or auto for those of the command. It needs approval.', {
+  watch: key(watch, 'Sync, and keep sending your edits while the command runs.', { type: 'boolean' }),
+  ports: key(ports, 'Ports to forward to localhost: PORT, LOCAL:PORT, :PORT, or auto for those of the command. It needs approval.', {
     type: ['array', 'string', 'integer'],
     items: { type: ['string', 'integer'] },
   }),

@@ -10,6 +10,8 @@ import type { UseOptions } from '../use.ts'
 export interface PrepareOptions extends Omit<UseOptions, 'as'> {
   words: string[]
   variables?: Record<string, string>
+  /** The caller has named a file of variables, and so needs no hint about an ignored one. */
+  hasEnvFile?: boolean
   /** The command's name in `.leasehold.yml`, for the event feed. */
   job?: string | undefined
   sync?: SyncOptions | null

@@ -62,15 +62,17 @@ export const prepare = async (
         handle.holder.reporter.warn(messageOf(error))
       })
     if (!sync) return { subfolder: '', variables }
+    const isWorkTreeBox = isTreeName(handle.lease.reuse ?? '')
     // Only on a Unix socket does a closed session prove that its client has gone.
-    const endsWithClient = isTreeName(handle.lease.reuse ?? '') && connection.shell(signal).isLocal
+    const endsWithClient = isWorkTreeBox && connection.shell(signal).isLocal
     const run: TreeOptions['run'] = {
       program: programName(options.words),
       withoutClient: endsWithClient ? 'end' : 'continue',
       client: stdio === undefined ? undefined : hex(8),
       watches: options.watch !== undefined,
     }
-    const tree = await prepareTree(handle, connection, { sync, install, variables, run, turn: 'first', signal })
+    const hintsAtEnvFile = isWorkTreeBox && !options.hasEnvFile
+    const tree = await prepareTree(handle, connection, { sync, install, variables, run, hintsAtEnvFile, turn: 'first', signal })
     return { subfolder: tree.subfolder, variables, tree }
   } finally {
     clearTimeout(preparing)

@@ -7,12 +7,13 @@ import { getLease } from '../../box/lease/get.ts'
 import { programName, recordRun } from '../../box/lease/record-run.ts'
 import { warnOfStoppedServices } from '../../box/services.ts'
 import { messageOf } from '../../client/errors.ts'
+import { isTreeName } from '../../model/lease/tree-name.ts'
 import type { LeaseHandle } from '../handle.ts'
 import { isOverdue } from '../mode.ts'
 import { warnBeforeTtl } from '../ttl-warning.ts'
 import type { BoxUse } from '../use.ts'
 import type { RunOptions, Watch } from './options.ts'
-import type { Started } from './start.ts'
+import { below, type Started } from './start.ts'
 
 /** Reports at most once that the lease has ended. */
 interface EndReporter {
@@ -68,13 +69,27 @@ export const awaitCommand = async (
   return { end, durationMs }
 }
 
+/** Names the files that a command has left in a work tree's box. With nothing to save, it also starts to release the tree. */
+const leaveTree = async (
+  { lease }: LeaseHandle,
+  { tree, subfolder }: Started,
+  end: CommandResult,
+  { download, signal }: RunOptions,
+): Promise<void> => {
+  if (!tree || tree.returning) return
+  const isReachable = end.state === 'ended' && !end.failure && !signal.aborted
+  if (isReachable && isTreeName(lease.reuse ?? '')) await tree.nameNewFiles?.(below(subfolder, download?.paths ?? []), signal)
+  if (!download) void tree.release(end.endWord)
+}
+
 export const supervise = async (
   handle: LeaseHandle,
   { connection, ended }: BoxUse,
-  { command, tree, attachments }: Started,
+  started: Started,
   options: RunOptions,
 ): Promise<Supervised> => {
   const { holder, lease } = handle
+  const { command, attachments } = started
   const leaseEnd = endReporter(handle)
   // The command is not terminated from here, because a hold may keep its box.
   ended.addEventListener('abort', () => {
@@ -84,11 +99,12 @@ export const supervise = async (
   const { end, durationMs } = await awaitCommand(handle, connection, attachments?.follow(command, ending) ?? ending, options.watch)
   if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
   else if (end.problem !== null) holder.reporter.notice(end.problem)
-  // With nothing to save, the release needs no round trip, or that overlaps the calls below.
-  if (!tree?.returning && !options.download) void tree?.release(end.endWord)
+  // Its round trips overlap the calls below.
+  const leaving = leaveTree(handle, started, end, options)
   const exitStatus = end.failure ? null : end.status
   await recordRun(holder, lease.id, { program: programName(options.words), job: options.job, ended: { durationMs, exitStatus } })
   await leaseEnd.reported()
   await noticeExtension(handle)
+  await leaving
   return { end, leaseEnd }
 }

@@ -26,7 +26,8 @@ export interface RepoOptions {
   ttl?: number
   idle?: number
   sync?: boolean | 'git'
-  /** These three are only in a job. */
+  /** These four are only in a job. */
+  envFrom?: string[]
   syncBack?: boolean
   watch?: boolean
   ports?: string[]

@@ -9,6 +9,7 @@ export type RunsIn = 'box' | 'local' | 'moved-here'
  * - `place`: needs approval if it moves the command to this machine.
  * - `code`: needs approval in a process box.
  * - `variables`: forwarding one needs approval. So does setting one in a process box, where PATH can run code.
+ * - `reads`: needs approval if the file has variables, because an ignored file may hold secrets.
  * - `writes`: always needs approval, because it can change scripts that the user will run.
  * - `listens`: always needs approval, because the box then answers on this machine's ports.
  * - `stays`: leaves the repository's code running, and perhaps billed. It needs approval, except on Docker within the default timers.
@@ -16,6 +17,7 @@ export type RunsIn = 'box' | 'local' | 'moved-here'
  */
 export const repoKeyTrust = {
   env: 'variables',
+  envFrom: 'reads',
   backend: 'place',
   provider: 'place',
   fleet: 'place',
@@ -40,7 +42,21 @@ export const repoKeyTrust = {
   ttl: 'harmless',
   idle: 'harmless',
   description: 'harmless',
-} as const satisfies Record<keyof RepoOptions, 'place' | 'code' | 'variables' | 'writes' | 'listens' | 'stays' | 'confined' | 'harmless'>
+} as const satisfies Record<
+  keyof RepoOptions,
+  'place' | 'code' | 'variables' | 'reads' | 'writes' | 'listens' | 'stays' | 'confined' | 'harmless'
+>
+
+/** A file of `envFrom` that exists. Its values are no part of an approval. */
+export interface EnvFile {
+  path: string
+  names: string[]
+}
+
+/** The entries that are in effect. */
+export interface Applied extends RepoOptions {
+  envFiles?: EnvFile[]
+}
 
 const keysIn = (applied: RepoOptions): (keyof RepoOptions)[] =>
   (Object.keys(repoKeyTrust) as (keyof RepoOptions)[]).filter((key) => applied[key])
@@ -51,8 +67,8 @@ export const runsCode = (applied: RepoOptions): boolean => keysIn(applied).some(
 const setBy = (applied: RepoOptions): string[] =>
   Object.entries(without(applied.env ?? {}, forwardedBy(applied))).map((entry) => entry.join('='))
 
-const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn, provider?: string): string[] => {
-  const { install } = applied
+const actionsOf = (key: keyof RepoOptions, applied: Applied, runsIn: RunsIn, provider?: string): string[] => {
+  const { install, envFiles = [] } = applied
   switch (repoKeyTrust[key]) {
     case 'place':
       return runsIn === 'moved-here' ? ['chooses a process backend, which runs commands on this machine'] : []
@@ -69,6 +85,10 @@ const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn,
         ...(set.length > 0 ? [`sets ${set.join(', ')} for a command on this machine`] : []),
       ]
     }
+    case 'reads':
+      return envFiles
+        .filter(({ names }) => names.length > 0)
+        .map(({ path, names }) => `forwards ${names.join(', ')} from your ${path} to the box`)
     case 'writes':
       return ["applies the box's edits to your files"]
     case 'listens':
@@ -87,7 +107,7 @@ const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn,
  * What the file does that needs approval.
  * @returns also the entries whose change needs a new approval: those that decide which code gets the variables
  */
-export const toApprove = (applied: RepoOptions, runsIn: RunsIn, boxProvider?: string): { actions: string[]; entries: unknown[] } => {
+export const toApprove = (applied: Applied, runsIn: RunsIn, boxProvider?: string): { actions: string[]; entries: unknown[] } => {
   const { run, install, backend, provider, fleet, image } = applied
   const actions = [...new Set(keysIn(applied).flatMap((key) => actionsOf(key, applied, runsIn, boxProvider)))]
   const entries = [runsIn !== 'box', forwardedBy(applied).toSorted(), setBy(applied).toSorted(), run, backend, provider, fleet, image]
@@ -98,6 +118,7 @@ export const toApprove = (applied: RepoOptions, runsIn: RunsIn, boxProvider?: st
     applied.syncBack && { syncBack: true },
     applied.ports && { ports: applied.ports },
     applied.reuse && { reuse: [applied.ttl, applied.idle, boxProvider] },
+    applied.envFrom && { envFrom: applied.envFiles },
   ]
   return { actions, entries: [...entries, ...optional.filter(Boolean)] }
 }

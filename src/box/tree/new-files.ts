@@ -1,0 +1,62 @@
+/**
+ * Names, once, the unignored files that commands have left in a box. Applying the ignore rules would slow every run, so that is done only
+ * if the names of the unsent entries differ from those after the last run.
+ */
+import { existsSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { foldersOf } from '../../model/repo/sync.ts'
+import { replaceFile } from '../../store/replace-file.ts'
+import { isInGitFolder } from '../transfer/confine.ts'
+import { isInDownload } from '../transfer/paths.ts'
+import { someOf } from '../transfer/report.ts'
+import { isOwnPath } from './box-list.ts'
+import { fetchText, pathsOnlyInBox } from './only-in-box.ts'
+import { listTree } from './read-box.ts'
+import { readRecord, type SyncRecord } from './record.ts'
+import type { Synced } from './sync.ts'
+import type { Pairing } from './turn.ts'
+
+/** The files and folders in the box that no sync sent, without the content of ignored folders. */
+interface Unsent {
+  paths: string[]
+  /** Those of `paths` that are unignored folders. */
+  folders: string[]
+}
+
+const knownFrom = ({ sent }: SyncRecord): { folders: string[]; isUnsent: (path: string) => boolean } => {
+  const folders = foldersOf(sent.keys()).add('')
+  return {
+    folders: [...folders].filter((path) => !isInGitFolder(path)),
+    isUnsent: (path) => !sent.has(path) && !folders.has(path) && !isOwnPath(path) && !isInGitFolder(path),
+  }
+}
+
+const hasSameNames = async ({ session, record }: Synced, before: Unsent): Promise<boolean> => {
+  const { folders, isUnsent } = knownFrom(record)
+  const { output, problem } = await session.query('names', [...folders, ...before.folders])
+  const names = output.toString().split('\0')
+  const unsent = new Set(names.map((name) => name.slice('./'.length)).filter(isUnsent))
+  return problem === null && unsent.size === before.paths.length && before.paths.every((path) => unsent.has(path))
+}
+
+/** Call it after the command, while the run's session is open. @param downloads the paths and patterns that the run fetches anyway */
+export const reportNewFiles = async (pairing: Pairing, synced: Synced, downloads: readonly string[]): Promise<void> => {
+  const file = join(dirname(pairing.record), 'unsent.json')
+  const before: Unsent = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as Unsent) : { paths: [], folders: [] }
+  if (await hasSameNames(synced, before)) return
+
+  // An install, a watch or another run may have changed the record since the sync.
+  const record = readRecord(pairing.record)
+  const { session, tree } = synced
+  const box = await listTree(session, tree, record.sent)
+  const earlier = new Set([...before.paths, ...(record.foreign ?? []).map(([path]) => path)])
+  const onlyInBox = await pathsOnlyInBox({ session, record, pairing }, { tree, box }, earlier)
+  const added = onlyInBox.filter((path) => !downloads.some((pattern) => isInDownload(join('/', path), join('/', pattern))))
+  if (added.length > 0) pairing.warn(`new files exist only in the box: ${someOf(added)}${fetchText(pairing.slug, { tree, box }, added)}`)
+
+  const { isUnsent } = knownFrom(record)
+  const paths = [...new Set([...box.files.keys(), ...box.unreturnable.keys(), ...box.ignored, ...box.folders])].filter(isUnsent)
+  const folders = paths.filter((path) => box.folders.has(path) && !box.ignored.has(path))
+  replaceFile(file, JSON.stringify({ paths, folders } satisfies Unsent))
+  if (box.problem !== null) throw new Error(box.problem)
+}

@@ -1,0 +1,51 @@
+/** What a run says about the files that stay at home or in a work tree's box. A folder of this machine is the box. */
+import { join } from 'node:path'
+import { beforeEach, expect, it } from 'vitest'
+import { treeName } from '../../src/model/lease/tree-name.ts'
+import { scratchFolder } from '../support/git.ts'
+import { sh } from './boxes/checkout.ts'
+import { localBox } from './boxes/local.ts'
+import { runnerAt, standInLease } from './boxes/runner.ts'
+
+let home, lease, runner
+beforeEach(() => {
+  const { folder, remove } = scratchFolder()
+  home = join(folder, 'home')
+  sh(folder, "git init -q home; cd home; mkdir app; echo a > app/a; echo A=1 > .env; printf '.env\nout\n' > .gitignore")
+  lease = { ...standInLease(), reuse: treeName('place', {}) }
+  runner = runnerAt(home, lease, localBox(join(folder, 'there')))
+  return remove
+})
+const said = async (script, options) => (await runner.run(script, options)).said
+const named = async (script, options) => /only in the box: (.*)\. Fetch/.exec(await said(script, options))?.[1]
+
+it('names each new unignored file once, with the command that fetches it', async () => {
+  expect(await said('touch app/one; mkdir out empty cache; touch out/x; echo "*" > cache/.gitignore')).toContain(
+    `only in the box: app/one. Fetch them with "leasehold cp box:app/one ${home}/app/"`,
+  )
+  expect(await named('echo again > app/one; touch cache/y')).toBeUndefined()
+  expect(await named('mkdir empty/deep; touch -t 200001010000 empty/deep/two; exit 1')).toBe('empty/deep/two')
+  expect(await named('mv empty/deep/two empty/deep/three')).toBe('empty/deep/three')
+  expect(await said(':')).toMatch(/^synced[^\n]*\n$/)
+})
+
+it('names no file of an install, a download or a --sync-back, and none in another kind of box', async () => {
+  const download = { paths: ['*.xml'], to: join(home, 'out'), missing: 'fail' }
+  expect(await named('touch a.xml own', { download, install: { run: 'touch lock', files: ['app/a'] } })).toBe('own')
+  await runner.back('touch returned')
+  expect(await named(':')).toBeUndefined()
+  lease.reuse = 'dev'
+  expect(await named('touch other')).toBeUndefined()
+})
+
+it.each([false, true])('names an ignored .env at the first sync only, unless a file of variables is given: %s', async (hasEnvFile) => {
+  expect((await said(':', { hasEnvFile })).includes('ignored .env')).toBe(!hasEnvFile)
+  expect(await said(':')).not.toContain('.env')
+})
+
+it('warns of an install only if it runs under another command', async () => {
+  const warns = async (run) => (await said(':', { install: { run, files: ['app/a'] } })).includes('may break it')
+  const alone = await warns(': one')
+  const { results } = await runner.run(':', { during: async () => ({ results: [await warns(': one'), await warns(': two')] }) })
+  expect([alone, ...results]).toEqual([false, false, true])
+})
