@@ -3,11 +3,12 @@ import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Option, type Command } from 'commander'
+import { findIgnoredEnvFiles, ignoredEnvText } from '../box/tree/ignored-env.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { missingIn, verdictLine, verdictOf } from '../model/repo/starter/notes.ts'
 import { keysFromFile } from '../model/settings/trust.ts'
 import { printable } from './output/text.ts'
-import { hideFromPrettier, withStarter } from './repo/starter.ts'
+import { hideFromPrettier, withEnvFromComment, withStarter } from './repo/starter.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { examples, withJson } from './support/options.ts'
@@ -76,13 +77,15 @@ const warnIfHiding = async (cli: Cli, config: string): Promise<void> => {
 
 /** Writes no schema, because that file can fail a project's own checks. */
 const writeDockerStarter = async (cli: Cli, flags: Flags, config: string): Promise<void> => {
-  const { dockerStarter } = await import('./repo/docker-starter.ts')
-  const { text, choices, command, notes } = await dockerStarter(dirname(config))
+  const { dockerStarter, nextStep } = await import('./repo/docker-starter.ts')
+  const starter = await dockerStarter(dirname(config), cli.io.environment)
+  const { text, choices, command, notes, envFiles } = starter
   install(text, config)
   const sources = Object.fromEntries(choices.filter(({ source }) => source !== '').map(({ key, source }) => [key, source]))
   for (const [key, source] of Object.entries(sources)) cli.say(`${key}: from ${source}`)
   if (command !== null) cli.say(`test command: ${command.replaceAll('\n', '; ')}`)
   for (const note of notes) if (note.level === 'action') cli.warn(`not translated: ${note.text}`)
+  if (envFiles.length > 0) cli.warn(ignoredEnvText(envFiles))
   const schema = fileURLToPath(packageFile('docs/reference/leasehold-repo.schema.json'))
   cli.show(
     flags,
@@ -95,7 +98,7 @@ const writeDockerStarter = async (cli: Cli, flags: Flags, config: string): Promi
       missing: missingIn(notes),
       notTranslated: notes.map((note) => note.text),
     },
-    () => `Wrote ${config}. Review it, then run "leasehold run --job test".\n${printable(verdictLine(notes))}\n`,
+    () => `Wrote ${config}. Review it, then ${nextStep(starter)}.\n${printable(verdictLine(notes))}\n`,
   )
 }
 
@@ -117,7 +120,9 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
   if (isRepo && hideFromPrettier(dirname(file), basename(schema))) cli.say(`added ${basename(schema)} to .prettierignore`)
   const example = packaged(`docs/examples/${template}.yml`)
   const starter = isRepo ? withStarter(example, dirname(file)) : null
-  if (config !== null) install(starter ?? example, config)
+  const envFiles = isRepo && config !== null ? await findIgnoredEnvFiles(dirname(file), cli.io.environment) : []
+  if (config !== null) install(starter === null ? example : withEnvFromComment(starter, envFiles), config)
+  if (envFiles.length > 0) cli.say(ignoredEnvText(envFiles))
   if (config !== null && /^leasehold\.ya?ml$/.test(basename(config))) {
     const { approveNewFile } = await import('../leasing/settings/load.ts')
     approveNewFile(config, cli.io)

@@ -69,7 +69,7 @@ it('init translates the workflow that runs the tests, and reads nothing through 
     '.github/workflows/ci.yml, job test',
   ])
   expect([verdict, notTranslated.join('\n')]).toEqual([
-    'partial',
+    'complete',
     expect.stringMatching(/^.*bad.yml.*\n.*step ".\/seed"\n.*keep: true.*\n.*variable LICENSE.*\n.*not 54320.*$/),
   ])
 })

@@ -2,18 +2,25 @@
 import { existsSync, readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
+import type { Environment } from '../../box/context.ts'
+import { findIgnoredEnvFiles } from '../../box/tree/ignored-env.ts'
 import { readYamlFile } from '../../leasing/settings/config-file.ts'
 import { localActionsIn } from '../../model/repo/starter/actions.ts'
 import { planStarter, type Starter } from '../../model/repo/starter/index.ts'
 import { pathIn } from '../../model/repo/starter/languages/language.ts'
-import { missing, type Note, verdictLine, verdictOf } from '../../model/repo/starter/notes.ts'
+import { type Note, notYetRun, unknown, verdictOf } from '../../model/repo/starter/notes.ts'
 import { printable } from '../output/text.ts'
 import { messageOf } from '../support/errors.ts'
+import { withEnvFromComment } from './starter.ts'
 
-const header = `# A draft: review it, then run the tests with "leasehold run --job test".
-
-provider: docker
-`
+/** Completes "Review it, then ...". */
+export const nextStep = ({ jobs }: Starter): string => {
+  const steps = {
+    test: 'run the tests with "leasehold run --job test"',
+    dev: 'start the development server with "leasehold run --job dev"',
+  }
+  return jobs.map((name) => steps[name]).join(', or ') || 'run a command with "leasehold run -- COMMAND"'
+}
 
 const workflowFolder = '.github/workflows'
 
@@ -57,6 +64,8 @@ const comment = (text: string): string => `# ${printable(text).replaceAll(/\s+/g
 
 const headings: [Note['level'], string][] = [
   ['missing', 'The draft is partial. It leaves out:'],
+  ['unknown', 'Not recognized, and so not copied:'],
+  ['unknown-elsewhere', 'Other jobs with unrecognized steps:'],
   ['action', 'Check before the first run:'],
   ['remark', 'Also not translated:'],
 ]
@@ -66,10 +75,10 @@ const lastComment = (notes: Note[]): string => {
     const lines = notes.filter((note) => note.level === level).map(({ text }) => `- ${text}`)
     return lines.length > 0 ? [heading, ...lines] : []
   })
-  return [...(verdictOf(notes) === 'complete' ? [verdictLine(notes)] : []), ...lists].map(comment).join('')
+  return [...(verdictOf(notes) === 'complete' ? [notYetRun] : []), ...lists].map(comment).join('')
 }
 
-export const dockerStarter = async (root: string): Promise<Starter & { text: string }> => {
+export const dockerStarter = async (root: string, environment: Environment): Promise<Starter & { text: string; envFiles: string[] }> => {
   const { paths, unread } = listFiles(root)
   const parse = async (path: string): Promise<unknown> => {
     try {
@@ -91,17 +100,15 @@ export const dockerStarter = async (root: string): Promise<Starter & { text: str
     for (const nested of localActionsIn(definition)) folders.add(nested)
   }
   const starter = planStarter({ files: { read: readerOf(root), paths }, workflows, actions })
-  const notes = [
-    ...unread.map((reason) =>
-      missing(`any tests in a path that could not be read: ${reason}`, 'fix that, delete the draft and run init again'),
-    ),
-    ...starter.notes,
-  ]
+  const notes = [...unread.map((reason) => unknown(`a path that could not be read: ${reason}`)), ...starter.notes]
   const sections = starter.choices.map(
     (choice) =>
       (choice.source && `\n${comment(`From ${choice.source}.`)}`) +
       (choice.comment ? comment(choice.comment) : '') +
       stringify({ [choice.key]: choice.value }, { lineWidth: 0 }),
   )
-  return { ...starter, notes, text: `${header}${sections.join('')}\n${lastComment(notes)}` }
+  const envFiles = await findIgnoredEnvFiles(root, environment, starter.folder)
+  const body = withEnvFromComment(sections.join(''), envFiles)
+  const text = `# A draft: review it, then ${nextStep(starter)}.\n\nprovider: docker\n${body}\n${lastComment(notes)}`
+  return { ...starter, notes, envFiles, text }
 }

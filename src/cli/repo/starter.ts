@@ -1,6 +1,8 @@
 /** Fits what `init --repo` writes to the repository's tools. */
 import { appendFileSync, existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { envFromLine } from '../../box/tree/ignored-env.ts'
+import { printable } from '../../lib/printable.ts'
 import { type PlainCommands, plainCommandsOf } from '../../model/repo/starter/package-manager.ts'
 
 /** Follows links, because only a package manager's name and version are taken from the files. */
@@ -42,6 +44,10 @@ jobs:
     run: ${test}
 `
 }
+
+/** Drafts `envFrom` only as a comment, because the files may point at a real database. @param draft ends with the job that gets it */
+export const withEnvFromComment = (draft: string, envFiles: readonly string[]): string =>
+  envFiles.length === 0 ? draft : `${draft}    # ${printable(envFromLine(envFiles))} # Check first that it names no real database.\n`
 
 /** The schema has Prettier's default layout. A repository with settings of its own is told to ignore it. @returns whether that was added */
 export const hideFromPrettier = (root: string, name: string): boolean => {

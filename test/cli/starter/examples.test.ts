@@ -88,7 +88,7 @@ it('ends with the verdict, and exits 0 for a partial draft too', async () => {
     'The draft is partial. It leaves out the tests in packages/forgotten (add the command to jobs.test.run).',
   ])
   const complete = await checkOut('node-services').box.run(draft)
-  expect(complete.out.split('\n').at(-2)).toBe('The draft is complete: no known tests are missing.')
+  expect(complete.out.split('\n').at(-2)).toBe('The draft has not been run yet. It leaves out no recognized tests.')
 })
 
 it('warns only where the user must act, and keeps every note in JSON', async () => {

@@ -1,6 +1,6 @@
 /** Translates the `uses` steps of a workflow. */
 import { fillAll, listOf, type Mapping, mappingOf, textOf, variablesIn } from './expressions.ts'
-import { action, edits, missing, type Note, remark } from './notes.ts'
+import { action, edits, missing, type Note, remark, unknown } from './notes.ts'
 
 /** The parsed `action.yml` of each action in the repository, by folder. */
 export type Actions = ReadonlyMap<string, unknown>
@@ -22,8 +22,11 @@ export interface InlinedStep {
   conditions: { context: Mapping; expression: string }[]
 }
 
-/** Replaces each composite action of the repository with its steps. An action that uses itself is left as it is. */
-export const inlineSteps = (actions: Actions, context: Mapping, steps: Mapping[]): InlinedStep[] =>
+/** For one job. Actions that use each other several times would otherwise grow exponentially. */
+const mostInlined = { actions: 50, characters: 200_000 }
+
+/** Replaces each composite action of the repository with its steps. One that uses itself, or exceeds the budget, is left as it is. */
+export const inlineSteps = (actions: Actions, context: Mapping, steps: Mapping[], budget = { ...mostInlined }): InlinedStep[] =>
   steps.flatMap((step) => {
     const condition = { context, expression: textOf(step['if'] ?? 'true') || 'false' }
     const packages = textOf(step['uses']).includes('apt-pkgs') ? textOf(mappingOf(step['with'])['packages']) : ''
@@ -31,7 +34,7 @@ export const inlineSteps = (actions: Actions, context: Mapping, steps: Mapping[]
     const folder = localFolder(step)
     const definition = mappingOf(folder === undefined ? undefined : actions.get(folder))
     const runs = mappingOf(definition['runs'])
-    if (runs['using'] !== 'composite') return [{ step, conditions: [condition] }]
+    if (runs['using'] !== 'composite' || budget.actions <= 0 || budget.characters <= 0) return [{ step, conditions: [condition] }]
     const defaults = Object.entries(mappingOf(definition['inputs'])).map(([name, input]) => [name, mappingOf(input)['default']])
     const inputs = { ...variablesIn(Object.fromEntries(defaults)), ...variablesIn(step['with']) }
     const inner = { ...context, inputs, github: { action_path: `./${folder}` } }
@@ -44,8 +47,10 @@ export const inlineSteps = (actions: Actions, context: Mapping, steps: Mapping[]
         ...one,
         env: { ...mappingOf(step['env']), ...mappingOf(one['env']) },
       }))
+    budget.actions -= 1
+    budget.characters -= JSON.stringify(own).length
     const others = new Map([...actions].filter(([one]) => one !== folder))
-    return inlineSteps(others, inner, own).map((one) => ({ step: one.step, conditions: [condition, ...one.conditions] }))
+    return inlineSteps(others, inner, own, budget).map((one) => ({ step: one.step, conditions: [condition, ...one.conditions] }))
   })
 
 /** Some workflows start these two with an action. Neither needs any variable. */
@@ -78,7 +83,7 @@ export const actionNotes = (step: Mapping): Note[] => {
     const note = serviceOfAction(step) ? action : remark
     return inputs.length === 0 ? [] : [note(`the action ${name} also had: ${inputs.join(', ')}`)]
   }
-  if (mayRunTestAction(step)) return [missing(`any tests of the action ${name}`, edits.run)]
+  if (mayRunTestAction(step)) return [unknown(`the action ${name}`)]
   if (/setup|install/.test(name) && !/docker\/|lint/.test(name))
     return [action(`the workflow also uses the action ${name}; if the tests need its tool, add that to install.run`)]
   return [remark(`the workflow also uses the action ${name}`)]

@@ -93,8 +93,10 @@ const scriptsOf = (files: Files, folder: string, command: string): Script[] => {
 
 /** Ends the search in scripts that call each other. */
 const mostCallers = 8
+/** For one command. Scripts that call each other several times would otherwise grow exponentially. */
+const mostFollowed = 500
 
-const follow = (files: Files, script: Script, inherited: string[], callers: string[]): Call[] => {
+const follow = (files: Files, script: Script, inherited: string[], callers: string[], budget: { calls: number }): Call[] => {
   const calls: Call[] = []
   const exported = [...inherited]
   let { folder } = script
@@ -104,11 +106,14 @@ const follow = (files: Files, script: Script, inherited: string[], callers: stri
     if (command.startsWith('export ')) exported.push(...command.split(/ +/).slice(1))
     const variables = [...exported, ...variablesBefore(raw)]
     const key = `${folder} ${command}`
-    const called = callers.includes(key) || callers.length === mostCallers ? [] : scriptsOf(files, folder, command)
+    const isExhausted = callers.length === mostCallers || budget.calls === 0
+    const called = callers.includes(key) || isExhausted ? [] : scriptsOf(files, folder, command)
     if (called.length === 0) calls.push({ folder, command, variables })
-    for (const one of called) calls.push(...follow(files, one, variables, [...callers, key]))
+    else budget.calls -= 1
+    for (const one of called) calls.push(...follow(files, one, variables, [...callers, key], budget))
   }
   return calls
 }
 
-export const callsOf = (files: Files, folder: string, text: string): Call[] => follow(files, { folder, text }, [], [])
+export const callsOf = (files: Files, folder: string, text: string): Call[] =>
+  follow(files, { folder, text }, [], [], { calls: mostFollowed })

@@ -9,20 +9,23 @@ import type { Step } from './workflow.ts'
 
 export const usesDatabase = /\bdb:|migrat|seed|ecto\.|doctrine:|alembic|knex|drizzle-kit|prisma db|psql|createdb|pg_isready|mysql/
 
+/** Whether a step would prepare a database that its variables place outside the box. */
+export const preparesOutsideDatabase = ({ script, kind, calls, env }: Step, inherited: Variables, services: string[]): boolean => {
+  const isAboutDatabase = usesDatabase.test([script, ...calls.map(({ command }) => command)].join('\n'))
+  return kind === 'prepare' && outsideDatabases(isAboutDatabase ? { ...inherited, ...env } : env, services).length > 0
+}
+
 /** @returns why the step cannot be copied, or null. @param inherited the job's variables */
 export const obstacleTo = (step: Step, inherited: Variables, services: string[]): string | null => {
   const { script, kind, folder, shell } = step
   const variables = { ...inherited, ...step.env }
   const { env } = copyVariables(variables, services)
   const missing = script.match(/(?<=\$\{?)\w+/g)?.find((name) => name in variables && !(name in env))
-  const outside = outsideDatabases(
-    usesDatabase.test([script, ...step.calls.map(({ command }) => command)].join('\n')) ? variables : step.env,
-    services,
-  )
   const need = kind === 'packages' ? undefined : runnerNeed(script)
   if (kind === 'publish') return 'it may publish'
   if (addsPackageSource(script)) return 'it adds a package source'
-  if (namesOutsideDatabase(script, services) || (kind === 'prepare' && outside.length > 0)) return 'it may use a database outside the box'
+  if (namesOutsideDatabase(script, services) || preparesOutsideDatabase(step, inherited, services))
+    return 'it may use a database outside the box'
   if (isSkipped(step.condition) || (step.condition === 'unknown' && kind !== 'test')) return 'it has a condition'
   if (!isLiteral(script + folder)) return 'it has an expression'
   if (missing ?? need) return `it needs ${missing ?? need}`

@@ -22,6 +22,10 @@ export interface Starter {
   choices: { key: string; value: unknown; source: string; comment?: string }[]
   /** The commands that run the tests; null if none is known. */
   command: string | null
+  /** The jobs that have a command to run. */
+  jobs: ('test' | 'dev')[]
+  /** Of the main project; empty for the root. */
+  folder: string
   /** What was not translated. */
   notes: Note[]
 }
@@ -91,10 +95,11 @@ export const planStarter = (repository: Repository): Starter => {
 
   const need = runnerNeed(entry.script)
   const cause = command === null ? 'no test command was found' : `"${summaryOf(command)}" seems to run none`
+  const lacksTests = command === null || coverage.calls.length === 0
   const notes = [
-    ...(command === null || coverage.calls.length === 0 ? [missing(`all tests, because ${cause}`, 'set jobs.test.run')] : []),
+    ...(lacksTests ? [missing(`all tests, because ${cause}`, 'set jobs.test.run')] : []),
     ...steps.notes,
-    ...otherJobs(jobs, chosen, coverage),
+    ...otherJobs(files, jobs, chosen, coverage),
     ...otherProjects(files, project, tooling, coverage),
     ...otherSuites(files, project, entry, job, coverage),
     ...entry.notes,
@@ -130,5 +135,6 @@ export const planStarter = (repository: Repository): Starter => {
       ...(dev.job && names.length > 0 && { comment: sharing }),
     },
   ]
-  return { choices, command, notes: [...new Map(notes.map((note) => [note.text, note])).values()] }
+  const usable = (['test', 'dev'] as const).filter((name) => (name === 'test' ? !lacksTests : dev.job !== undefined))
+  return { choices, command, jobs: usable, folder: project.folder, notes: [...new Map(notes.map((note) => [note.text, note])).values()] }
 }

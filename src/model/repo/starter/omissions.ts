@@ -1,48 +1,62 @@
 /** Lists the tests outside the chosen workflow job that the draft leaves out: those of other jobs, scripts and packages. */
 import { parentOf } from '../sync.ts'
-import { callsOf } from './calls.ts'
-import { bare } from './commands.ts'
+import { type Call, callsOf } from './calls.ts'
+import { bare, runsTests } from './commands.ts'
 import { type Coverage, coversCalls, findsFile, isWithin, namesFile, testCalls } from './coverage.ts'
 import { isSkipped } from './expressions.ts'
 import { languages } from './languages/index.ts'
 import { type Files, type Language, pathIn, type Tooling } from './languages/language.ts'
 import { node } from './languages/node.ts'
 import { manifestScripts } from './languages/scripts.ts'
-import { edits, missing, type Note, remark } from './notes.ts'
+import { edits, missing, type Note, remark, unknownElsewhere } from './notes.ts'
 import type { Entry, Project } from './project.ts'
-import { hasServices, isMainWorkflow, type Job, runsElsewhere, sourceOf } from './workflow.ts'
+import { sideEffectOf } from './side-effects.ts'
+import { hasServices, isMainWorkflow, type Job, runsElsewhere, sourceOf, type Step } from './workflow.ts'
 
 const nonTestJob =
   /lint|format|style|\bdocs?\b|link|release|publish|deploy|bench|codeql|audit|secur|analy[sz]|label|stale|licen[sc]e|docker|image|debian|rpm/i
 
-const leavesOutTests = (job: Job, chosen: Job, coverage: Coverage): boolean => {
-  if (runsElsewhere(job)) return false
+/** What the draft leaves out of another job. */
+type Omission = 'tests' | 'tests-with-side-effects' | 'unknown-steps' | 'nothing'
+
+const omissionOf = (files: Files, job: Job, chosen: Job, coverage: Coverage): Omission => {
+  if (runsElsewhere(job)) return 'nothing'
   // In a job about something else, such as a release, only a recognized test command counts.
   const countsUnknown =
     /^(tests?|specs?|e2e)$|lint.*test|test.*lint/i.test(job.name) || !nonTestJob.test(job.purpose === 'tests' ? sourceOf(job) : job.name)
   const steps = job.steps.filter(
     ({ kind, condition }) => condition !== 'other-system' && (kind === 'test' || (kind === 'unknown' && countsUnknown)),
   )
-  const calls = testCalls(steps.flatMap((step) => step.calls))
   // The same command may skip tests that only the other job's services enable.
-  if (calls.length > 0 && hasServices(job) && !hasServices(chosen)) return true
-  return !coversCalls(coverage, calls) || (countsUnknown && job.delegatesTests)
+  const hasOwnServices = hasServices(job) && !hasServices(chosen)
+  const isOmitted = (calls: Call[]): boolean => testCalls(calls).length > 0 && (hasOwnServices || !coversCalls(coverage, calls))
+  const recognizedIn = ({ kind, calls }: Step): Call[] => calls.filter(({ command }) => kind === 'test' || runsTests(command))
+  const calls = steps.flatMap((step) => step.calls)
+  if (isOmitted(hasOwnServices ? calls : steps.flatMap(recognizedIn))) {
+    const hasEffect = job.steps.some((step) => sideEffectOf(files, step, Object.keys(job.services)) !== null)
+    return hasEffect ? 'tests-with-side-effects' : 'tests'
+  }
+  return isOmitted(calls) || (countsUnknown && job.delegatesTests) ? 'unknown-steps' : 'nothing'
 }
 
 /** Considers the test jobs, and the jobs of the chosen or a main workflow that run an unrecognized command. */
-export const otherJobs = (jobs: Job[], chosen: Job, coverage: Coverage): Note[] => {
+export const otherJobs = (files: Files, jobs: Job[], chosen: Job, coverage: Coverage): Note[] => {
   const isUnclear = (job: Job): boolean =>
     (job.file === chosen.file || isMainWorkflow(job.file)) && job.steps.some(({ kind }) => kind === 'unknown')
   const others = jobs.filter((job) => job !== chosen && (job.purpose === 'tests' || isUnclear(job)))
-  const left = others.filter((job) => leavesOutTests(job, chosen, coverage))
-  const byFile = (some: Job[]): string[] =>
+  const groups = Map.groupBy(others, (job) => omissionOf(files, job, chosen, coverage))
+  const byFile = (omission: Omission): string[] =>
     Array.from(
-      Map.groupBy(some, ({ file }) => file),
+      Map.groupBy(groups.get(omission) ?? [], ({ file }) => file),
       ([file, own]) => `${own.map(({ name }) => name).join(', ')} in ${file}`,
     )
   return [
-    ...byFile(left).map((names) => missing(`the tests of the workflow job ${names}`, edits.job)),
-    ...byFile(others.filter((job) => !left.includes(job))).map((names) => remark(`the workflow job ${names}`)),
+    ...byFile('tests').map((names) => missing(`the tests of the workflow job ${names}`, edits.job)),
+    ...byFile('tests-with-side-effects').map((names) =>
+      missing(`the tests of the workflow job ${names}, which may have side effects`, edits.testsOnly),
+    ),
+    ...(groups.get('unknown-steps') ?? []).map(({ name, file }) => unknownElsewhere(`the workflow job ${name} in ${file}`)),
+    ...byFile('nothing').map((names) => remark(`the workflow job ${names}`)),
   ]
 }
 
@@ -53,7 +67,14 @@ export const otherSuites = (files: Files, { folder }: Project, { others }: Entry
   return others
     .filter(({ command }) => !scripts.includes(bare(command)))
     .map(({ command, tests, runBy }) => {
-      const isCovered = runBy ? runBy.test(commands) : coversCalls(coverage, callsOf(files, folder, command))
+      const calls = callsOf(files, folder, command)
+      const effect = sideEffectOf(files, { folder, script: command }, Object.keys(job.services))
+      if (effect !== null) {
+        const recognized = calls.filter((call) => runsTests(call.command))
+        const summary = `"${command}", because ${effect}`
+        return coversCalls(coverage, recognized) ? remark(summary) : missing(summary, edits.testsOnly)
+      }
+      const isCovered = runBy ? runBy.test(commands) : coversCalls(coverage, calls)
       if (isCovered) return remark(`"${command}", which adds no known tests`)
       return tests === undefined ? missing(`"${command}"`, edits.run) : missing(tests, `add "${command}" to jobs.test.run`)
     })
@@ -95,6 +116,9 @@ export const otherProjects = (files: Files, main: Project, tooling: Tooling, cov
     }
     const names = left.map(({ folder }) => folder || 'the root')
     const more = names.length > mostFolders ? ` and ${names.length - mostFolders} more` : ''
-    return names.length > 0 ? [missing(`the tests in ${names.slice(0, mostFolders).join(', ')}${more}`, edits.run)] : []
+    const hasEffect = left.some(({ folder }) => sideEffectOf(files, { folder, script: 'npm test' }, []) !== null)
+    return names.length > 0
+      ? [missing(`the tests in ${names.slice(0, mostFolders).join(', ')}${more}`, hasEffect ? edits.testsOnly : edits.run)]
+      : []
   })
 }

@@ -2,19 +2,20 @@
 import { shellWord } from '../../../lib/shell-variables.ts'
 import type { Install } from '../defaults.ts'
 import { callsOf } from './calls.ts'
-import { bare, commandsOf, kindOf, runnerNeed, runsTests, summaryOf } from './commands.ts'
-import { inFolder, obstacleTo, scriptOf, usesDatabase } from './copy.ts'
+import { bare, commandsOf, kindOf, runnerNeed, summaryOf } from './commands.ts'
+import { inFolder, obstacleTo, preparesOutsideDatabase, scriptOf, usesDatabase } from './copy.ts'
 import { changesTests, type Coverage, coversCalls, testCalls } from './coverage.ts'
 import { isSkipped } from './expressions.ts'
 import { languages } from './languages/index.ts'
 import { type Files, pathIn, type Tooling } from './languages/language.ts'
 import { node } from './languages/node.ts'
 import { isUnfit, reachedScripts } from './languages/scripts.ts'
-import { action, edits, missing, type Note, remark } from './notes.ts'
+import { action, edits, missing, type Note, remark, unknown } from './notes.ts'
 import { addsPackageSource, clientsFor, installsFromAddedSources, installsPackages, needsOtherSource, packagesIn } from './packages.ts'
 import type { Entry, Project } from './project.ts'
-import { copyVariables, isServiceSetting, namesOutsideDatabase, outsideDatabases, type Variables } from './variables.ts'
-import { type Job, type Step, testsOf } from './workflow.ts'
+import { sideEffectOf } from './side-effects.ts'
+import { copyVariables, isServiceSetting, outsideDatabases, type Variables } from './variables.ts'
+import { hasTests, type Job, type Step, testsOf } from './workflow.ts'
 
 interface Plan {
   files: Files
@@ -67,9 +68,9 @@ const obstacleIn = ({ files, project, toolings, entry, job, services, hasApt }: 
   if (obstacle !== null) return obstacle
   const read = (path: string): string | null => files.read(pathIn(step.folder, path))
   const called = step.calls.map(({ command }) => command).join('\n')
-  const reached = step.kind === 'install' ? [] : [called, ...reachedScripts(read, step.script)]
-  if (reached.some((script) => kindOf(script) === 'publish')) return 'it may publish'
-  if (reached.some((script) => namesOutsideDatabase(script, services))) return 'it may use a database outside the box'
+  const effect = step.kind === 'install' ? null : sideEffectOf(files, step, services)
+  if (effect !== null) return effect
+  const reached = [called, ...reachedScripts(read, step.script)]
   if (step.kind === 'test' && reached.some(isUnfit)) return 'its script seems to watch, ignore failures or run a shard'
   const need = step.kind === 'test' ? runnerNeed(called) : undefined
   if (need) return `it needs ${need}`
@@ -148,25 +149,27 @@ const noteOn = (plan: Plan, step: Step, { main, added }: Tests, place: 'before' 
   const isRepeat = isEntry(step, plan) && !isSkipped(condition)
   const isLiteralRepeat = isRepeat && !hasOwnVariables && plan.entry.command?.split('\n').map(bare).includes(bare(script))
   if (kind === 'irrelevant' || isLiteralRepeat) return []
-  const obstacle = obstacleIn(plan, step)
+  const effect = kind === 'install' ? null : sideEffectOf(plan.files, step, plan.services)
+  const obstacle = effect ?? obstacleIn(plan, step)
   // Only its variables tell such a step from the job's command.
   const names = isRepeat && hasOwnVariables ? ` with ${Object.keys(step.env).join(', ')}` : ''
   const summary = `"${summaryOf(script)}"${names}${folder && ` in ${folder}`}${obstacle ? `, because ${obstacle}` : ''}`
   const other = remark(`the workflow's step ${summary}`)
   if (condition === 'other-system' || (/^(pwsh|powershell|cmd)/.test(step.shell) && kind !== 'test')) return [other]
-  const hasTests = kind === 'test' || calls.some(({ command }) => runsTests(command))
   const isCovered = coversCalls(coverageOf(plan, added), calls)
   // With services, a step that was excluded may enable tests that the same runner otherwise skips.
   const mayDiffer = kind === 'test' && !isSkipped(condition) && (hasOwnVariables || (plan.services.length > 0 && !isRepeat))
-  if (hasTests && testCalls(calls).length > 0 && (!isCovered || mayDiffer)) return [missing(`the workflow's step ${summary}`, edits.run)]
+  if (hasTests(step) && testCalls(calls).length > 0 && (!isCovered || mayDiffer))
+    return [missing(`the workflow's step ${summary}`, effect === null ? edits.run : edits.testsOnly)]
   if (isSkipped(condition)) return [other]
-  if (kind === 'unknown' && !isCovered && !addsPackageSource(script))
-    return [missing(`any tests of the unrecognized step ${summary}`, edits.run)]
+  if (kind === 'unknown' && !isCovered && !addsPackageSource(script)) return [unknown(`the step ${summary}`)]
+  const hasEffect = effect !== null || preparesOutsideDatabase(step, plan.job.env, plan.services)
   if (addsPackageSource(script) || installsPackages(script))
     return [action(`the workflow's step ${summary}; add the packages that the tests need to install.run, with their source`)]
   const prepares = kind === 'prepare' || (kind === 'install' && /\bcd /.test(script)) || /\bsudo (?!rm )/.test(script)
   const isNeeded = place === 'before' && prepares && !/GITHUB_(OUTPUT|STEP_SUMMARY)|systemctl/.test(script)
-  return [isNeeded ? action(`the workflow's step ${summary}; if the tests need it, add it to jobs.test.run`) : other]
+  const advice = hasEffect ? '' : '; if the tests need it, add it to jobs.test.run'
+  return [isNeeded ? action(`the workflow's step ${summary}${advice}`) : other]
 }
 
 export const translateSteps = (plan: Plan): Translated => {

@@ -17,7 +17,7 @@ import {
   variablesIn,
 } from './expressions.ts'
 import type { Files } from './languages/language.ts'
-import { action, edits, missing, type Note, remark } from './notes.ts'
+import { action, edits, missing, type Note, remark, unknown } from './notes.ts'
 import type { Variables } from './variables.ts'
 
 export interface Repository {
@@ -65,6 +65,9 @@ export const sourceOf = ({ file, name }: Job): string => `${file}, job ${name}`
 
 export const isMainWorkflow = (file: string): boolean => /\/(tests?|ci|build)\./.test(file)
 
+/** Whether a step runs a recognized test command. */
+export const hasTests = ({ kind, calls }: Step): boolean => kind === 'test' || calls.some(({ command }) => runsTests(command))
+
 /** These keys are translated, or matter only to GitHub. */
 const jobKeys =
   /^(name|runs-on|if|permissions|concurrency|timeout-minutes|continue-on-error|outputs|needs|strategy|defaults|env|container|services|steps|uses)$/
@@ -84,7 +87,7 @@ const keyNotes = (workflow: Mapping, job: Mapping, steps: Mapping[]): Note[] => 
   )
   const called = textOf(job['uses']).replace(/@.*/, '')
   return [
-    ...(called ? [missing(`the services and steps of the workflow ${called}`, 'add those that the tests need')] : []),
+    ...(called ? [unknown(`the workflow ${called}`)] : []),
     ...(keys.size > 0 ? [remark(`the workflow's job also had: ${[...keys].join(', ')}`)] : []),
     ...computed.map((key) => {
       if (key === 'services') return missing('the services that the workflow computes with an expression', 'add them under services')
@@ -96,7 +99,7 @@ const keyNotes = (workflow: Mapping, job: Mapping, steps: Mapping[]): Note[] => 
 }
 
 /** Other values of an axis select other tests if its name says so, or a test command or folder depends on it. */
-const matrixNotes = (matrix: Mapping, given: Mapping): Note[] => {
+const matrixNotes = (matrix: Mapping, given: Mapping, translated: Step[]): Note[] => {
   const variant = Object.entries(matrix).filter(([, value]) => value && !/^([\d.x]+|stable|false|lts.*|ubuntu.*)$/.test(textOf(value)))
   if (variant.length === 0) return []
   const { include, ...axes } = mappingOf(mappingOf(given['strategy'])['matrix'])
@@ -110,7 +113,9 @@ const matrixNotes = (matrix: Mapping, given: Mapping): Note[] => {
   })
   const chosen = variant.map(([name, value]) => `${name}=${textOf(value) || '...'}`)
   const others = `the combinations of the workflow's matrix other than ${chosen.join(', ')}`
-  return [selectsTests ? missing(others, edits.run) : remark(others)]
+  if (!selectsTests) return [remark(others)]
+  const hasKnownTests = translated.some(hasTests)
+  return [hasKnownTests ? missing(others, edits.run) : unknown(others)]
 }
 
 /** In a step that is named like a build or a check, an unrecognized program is taken for part of that. */
@@ -187,7 +192,7 @@ const readJob = ({ files, workflows, actions }: Repository, file: string, name: 
     inputs: Object.assign({}, ...active.map((step) => variablesIn(step['with']))) as Variables,
     // The repository's own reusable workflows are read like any other.
     delegatesTests: /^[^.]/.test(textOf(job['uses'])) || active.some(mayRunTestAction),
-    notes: [...keyNotes(workflow, job, active), ...active.flatMap(actionNotes), ...matrixNotes(matrix, given)],
+    notes: [...keyNotes(workflow, job, active), ...active.flatMap(actionNotes), ...matrixNotes(matrix, given, steps)],
   }
 }
 

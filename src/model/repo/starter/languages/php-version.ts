@@ -1,7 +1,12 @@
 /** Evaluates Composer's version constraints, to the precision of a minor release. */
 
-/** Newest first. A constraint such as ^8.1 also allows later releases, but a project may not have been tried on those. */
-const releases = ['8.4', '8.3', '8.2', '8.1', '8.0', '7.4', '7.3', '7.2']
+export const preferredPhp = '8.5'
+
+/** The releases whose official images can run the drafted install. */
+export const supportedPhp = [preferredPhp, '8.4', '8.3', '8.2', '8.1']
+
+/** In order of preference. */
+const releases = [...supportedPhp, '8.6', '8.0', '7.4', '7.3', '7.2', '7.1', '7.0', '5.6']
 
 const allows = (release: string, term: string): boolean => {
   const [, operator = '', major, minor, patch] = /^([<>]=?|[~^]|!=)?=?v?(\d+)(?:\.(\d+))?(?:\.(\d+|\*))?/.exec(term) ?? []
@@ -27,5 +32,5 @@ const satisfies = (release: string, constraint: string): boolean =>
   )
 
 /** @returns undefined without constraints, or if no known release satisfies them all */
-export const newestPhpFor = (constraints: string[]): string | undefined =>
+export const choosePhp = (constraints: string[]): string | undefined =>
   constraints.length === 0 ? undefined : releases.find((release) => constraints.every((one) => satisfies(release, one)))

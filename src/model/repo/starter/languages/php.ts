@@ -1,8 +1,8 @@
 /** PHP's official image has no Composer and few extensions, so the install adds them with the image's own helpers. */
 import { listOf, type Mapping, mappingOf, textOf } from '../expressions.ts'
-import { action } from '../notes.ts'
+import { action, type Note } from '../notes.ts'
 import { type Files, type Language, type Tooling, wholeFile } from './language.ts'
-import { newestPhpFor } from './php-version.ts'
+import { choosePhp, preferredPhp, supportedPhp } from './php-version.ts'
 import { manifestOf, manifestScripts, testScript } from './scripts.ts'
 
 /** In the image already, or needed only for coverage. */
@@ -52,6 +52,17 @@ const requirementsOf = ({ read }: Files): Mapping[] => {
   const lock = manifestOf(read('composer.lock'))
   const locked = [...listOf(lock['packages']), ...listOf(lock['packages-dev'])].map((one) => mappingOf(mappingOf(one)['require']))
   return [{ ...mappingOf(manifest['require']), ...mappingOf(manifest['require-dev']) }, ...locked]
+}
+
+const constraintsOf = (files: Files): string[] => requirementsOf(files).flatMap((one) => textOf(one['php']) || [])
+
+const versionNotes = (files: Files, image: string): Note[] => {
+  const constraints = constraintsOf(files)
+  if (constraints.length > 0 && choosePhp(constraints) === undefined)
+    return [action(`no known PHP release satisfies all of Composer's constraints; check that ${image} does, or set image`)]
+  if (supportedPhp.includes(/^php:(\d+\.\d+)/.exec(image)?.[1] ?? '')) return []
+  const cause = /^php:([57]|8\.0)/.test(image) ? 'apt-get fails in the images up to 8.0' : 'the 8.6 image has neither pecl nor mbstring'
+  return [action(`the install may fail in ${image}, because ${cause}; set image to PHP 8.1 to ${preferredPhp}, or edit install.run`)]
 }
 
 const extensionsOf = (files: Files, input: string, serviceImages: string[]): string[] => {
@@ -104,7 +115,11 @@ const tooling: Language['tooling'] = (files, { inputs, image, serviceImages }): 
     ...common,
     packages: ['git', 'unzip', ...known.flatMap((name) => bundled.get(name) ?? fromPecl.get(name) ?? [])],
     setup: setupOf(known),
-    notes: [...notes, ...unknown.map((name) => action(`the PHP extension ${name} is not installed; add it to install.run`))],
+    notes: [
+      ...notes,
+      ...versionNotes(files, image),
+      ...unknown.map((name) => action(`the PHP extension ${name} is not installed; add it to install.run`)),
+    ],
   }
 }
 
@@ -118,9 +133,9 @@ export const php: Language = {
   input: 'php-version',
   supported: [['composer.json', /"platform":[^}]*"php":\s*"(\d+\.\d+)/g]],
   allowedVersion: (files) => {
-    const version = newestPhpFor(requirementsOf(files).flatMap((one) => textOf(one['php']) || []))
+    const version = choosePhp(constraintsOf(files))
     return { version, source: files.read('composer.lock') === null ? 'composer.json' : 'composer.json, composer.lock' }
   },
-  image: (version = '8') => `php:${version}`,
+  image: (version = '8') => `php:${version === '8' ? preferredPhp : version}`,
   tooling,
 }
