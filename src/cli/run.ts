@@ -16,7 +16,7 @@ import { withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import type { LeaseView } from '../model/wire/index.ts'
-import { isUnsaved, leaveRunning, releaseOrKeep, reportSyncBack, type Run } from './leasing/after-run.ts'
+import { endlessText, isUnsaved, leaveRunning, releaseOrKeep, reportSyncBack, type Run } from './leasing/after-run.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { acquireWithProgress } from './leasing/create-lease.ts'
 import { hintAtFirstWord } from './leasing/first-word.ts'
@@ -208,7 +208,9 @@ const endUnusedLease = async (context: Run, error: unknown): Promise<void> => {
   if (!stays) return releaseAfterRun(context, { box: isDead ? 'delete' : 'as-leased', wait: 'if-needed', quiet: true })
   // The labels of a dead box cannot always be written, and the error already says why.
   await (isDead ? handle.mark('ready').catch(() => {}) : leaveIdle(handle))
-  if (handle.isOwn) cli.warn(`kept lease ${handle.lease.id}; release it with "leasehold stop ${handle.lease.id}"`)
+  if (!handle.isOwn) return
+  const next = handle.endsByItself() ? `; release it with "leasehold stop ${handle.lease.id}"` : `. ${endlessText(handle)}`
+  cli.warn(`kept lease ${handle.lease.id}${next}`)
 }
 
 type Prepare = Omit<PrepareOptions, 'signal'>

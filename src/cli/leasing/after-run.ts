@@ -148,7 +148,7 @@ const keptText = (handle: LeaseHandle, name: string): string =>
   `kept ${handle.lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${handle.lease.id}"; ` +
   (handle.endsByItself() ? `without a heartbeat it expires at ${handle.lease.expiresAt}` : 'it is not deleted automatically')
 
-const endlessText = ({ lease }: LeaseHandle): string =>
+export const endlessText = ({ lease }: LeaseHandle): string =>
   `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${lease.id}"`
 
 /** The command that copies paths, relative to where the run started, out of its box. */
