@@ -33,7 +33,7 @@ export const supportsDailyUse = (get, serve = httpd) => {
     onTestFinished(() => [first, tunnel].forEach(({ child }) => child.kill('SIGKILL')))
     await Promise.all([first.printed('up now\n'), tunnel.printed('\n')])
     process.kill(-first.child.pid, 'SIGKILL')
-    const page = () => fetch(`http://${/127\S+/.exec(tunnel.said.out)[0]}/`).then((response) => response.text())
+    const page = () => fetch(`http://${/localhost\S+/.exec(tunnel.said.out)[0]}/`).then((response) => response.text())
     await expect.poll(page, { timeout: 20_000 }).toBe('page\n')
     tunnel.child.kill('SIGINT')
     expect((await tunnel.ended).status).toBe(130)
