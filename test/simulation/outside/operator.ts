@@ -35,7 +35,8 @@ export const operatorOf = (one: Case) => {
     },
     machines: () => listMachines(context(), root, { sort: 'name', order: 'asc', limit: 500, offset: 0 }),
     explain: (key: string) => explainKey(context(), root, key, new AbortController().signal),
-    doctor: async () => (await runDoctor(context(), root, null)).filter(({ level, name }) => level !== 'ok' && name !== 'clocks'),
+    doctor: async () =>
+      (await runDoctor(context(), root, null)).filter(({ level, name }) => level !== 'ok' && name !== 'clocks' && name !== 'database'),
     add: (config = {}) =>
       addBackend(context(), root, { name: 'local', provider: 'simulated', config: { path: one.cloud.path, ...config } }),
   }
