@@ -2,7 +2,7 @@
 import { ApiError } from '../../client/errors.ts'
 import type { LeaseHandle } from '../../leasing/handle.ts'
 import type { ReleaseOptions, ReleaseOutcome } from '../../leasing/release.ts'
-import { blockedText, directRetry, personText, remainingText, retryText } from '../output/lease-text.ts'
+import { accountText, blockedText, directRetry, personText, remainingText, retryText } from '../output/lease-text.ts'
 import type { Cli } from '../support/cli.ts'
 import { messageOf } from '../support/errors.ts'
 import { inAMoment, onceMore, type Interrupts } from '../support/interrupts.ts'
@@ -44,7 +44,9 @@ const warningOf = (outcome: ReleaseOutcome, { collector }: LeaseHandle): string 
       return `released lease ${id}, but its deletion will not be retried${cleanup.error === null ? '' : `: ${cleanup.error}`}. See "leasehold admin removals show ${cleanup.removalID ?? ''}"`
     case 'failed':
     case 'unverified': {
-      const next = needsCleanup ? directRetry(lease) : `Deletion continues in the background; check with "leasehold status ${id}"`
+      const next = needsCleanup
+        ? directRetry(lease)
+        : `Deletion continues in the background; check with "leasehold status ${id}"${accountText(lease)}`
       return `released lease ${id}, but its deletion is not verified: ${outcome.why}.${remainingText(lease)} ${next}`
     }
   }
