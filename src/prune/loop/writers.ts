@@ -89,6 +89,10 @@ const successionOf = (
       const live = services.find(({ Spec }) => nameIn(Spec) === name)
       return live === undefined ? declaredSpec(input.own, name) === undefined : standingOf(live, input)?.kind === 'dropped'
     },
+    isDeclaredAtZero(name) {
+      const declared = declaredSpec(input.own, name)
+      return declared !== undefined && !startsTasks(declared)
+    },
     wereDeclaredTogether: (service, other) => declarationsOf(records, service, other) === 'together',
   }
 }

@@ -1,6 +1,6 @@
 /** The context that all parts of a sweep share. */
 import { defaultLimits } from '../../model/sweep/limits.ts'
-import { releaseKey, swarmScope, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
+import { releaseKey, swarmScope, type PruneRemoval, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
 import type { HoldOverride } from '../../model/prune/sweep/gate.ts'
 import type { Place } from '../../model/prune/places.ts'
 import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
@@ -42,6 +42,8 @@ export interface Sweep extends SweepParts, PrunePlace {
   startedAt: number
   declared: Declarations
   overrides: readonly HoldOverride[]
+  /** The removals that were open when the sweep began. */
+  open: readonly PruneRemoval[]
   /** `basisOf(declared)`. */
   basis: string
   /** By object id: how many consecutive deletes the Swarm refused as "in use", and the time of the last, in ms. A restart resets it. */

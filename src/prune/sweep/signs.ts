@@ -76,7 +76,7 @@ export const rolloutTerms = (sweep: Sweep, unit: Dropped & Pick<Unit, 'release'>
   for (const declaration of dependentsOf(sweep, unit)) {
     const { application, rollout } = declaration
     const overrides = overridesOf(sweep, declaration)
-    const blocksApply = isOnlyCause(removal, declaration.refusalCauses)
+    const blocksApply = isOnlyCause(removal, sweep.open, declaration.refusalCauses)
     const wait = rolloutWait(declaration, { ...unit, overrides: [...overrides, ...kept], comparedSince, blocksApply })
     terms.stoppedBy ??= wait.stoppedBy
     terms.waitsFor ??= wait.waitsFor

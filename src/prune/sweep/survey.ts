@@ -57,7 +57,6 @@ export interface SurveyInput {
   gate: Exclude<Gate, { kind: 'held' }>
   observation: Observation
   records: SwarmRecords
-  open: readonly PruneRemoval[]
   /** The cancelled removals of the Swarm's releases. */
   withdrawn: readonly PruneRemoval[]
   appSetChanged: boolean
@@ -118,8 +117,12 @@ const anonymousVolumeNotes = ({ name, spec }: Found['objects'][number]): string[
 }
 
 /** A disposable release needs only the apply, whatever the health of the others. A removal that blocks the apply cannot wait for it. */
-const progressFor = ({ progress, converged, refusalCauses }: Declaration, { removal }: Found, disposable: boolean): Progress =>
-  (disposable && converged) || isOnlyCause(removal, refusalCauses) ? 'applied' : progress
+const progressFor = (
+  { open }: Sweep,
+  { progress, converged, refusalCauses }: Declaration,
+  { removal }: Found,
+  disposable: boolean,
+): Progress => ((disposable && converged) || isOnlyCause(removal, open, refusalCauses) ? 'applied' : progress)
 
 /** Each object needs its own proof of ownership, even when the whole release is deleted. */
 const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: SurveyInput, found: Found): Unit => {
@@ -156,7 +159,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
   const inSet = declaration && {
     name: application,
     automated: declaration.policy.automated,
-    progress: progressFor(declaration, found, disposable),
+    progress: progressFor(sweep, declaration, found, disposable),
   }
   const volumeNames = volumes === 'delete' ? volumesToDelete(records, volumesLeft) : []
   const adoptedVolumes = claims.flatMap(({ object, name }) => (object === adoptedVolume && volumeNames.includes(name) ? [name] : []))
@@ -247,7 +250,7 @@ const wholeRelease = (
   const { networks } = input.observation.objects
   const externals = externalsOf(records, 'network')
   const left = networksLeft(externals.read ? externals.value : [], networks.ok ? networks.list.map((one) => one.Name) : null)
-  const volumesLeft = volumesLeftBy(sweep, records, candidate.volumes, [...input.open, ...input.withdrawn])
+  const volumesLeft = volumesLeftBy(sweep, records, candidate.volumes, [...sweep.open, ...input.withdrawn])
   const notes = [
     ...left.map((name) => `network ${name} is kept: the release used it as an external network, so it may be shared`),
     ...volumesLeft.map(volumeLeftNote),
@@ -259,7 +262,7 @@ const wholeRelease = (
     notes,
     volumesLeft,
     emptiedOf,
-    removal: input.open.find(({ body }) => body.uid === records.uid && body.rule !== 'undeclared'),
+    removal: sweep.open.find(({ body }) => body.uid === records.uid && body.rule !== 'undeclared'),
     objects: allIn(nearTo(records, input.observation)),
   })
 }
@@ -284,7 +287,7 @@ const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declarati
     state = walk(state, { ...body, objects, read: true, application: applicationOf(body.owner, sweep.controllerId) })
   }
   const { proved, unexpected } = endWalk(isDone(state) ? state : walkFolded(state, records.folded?.claims ?? []))
-  const bound = new Set(input.open.flatMap((one) => one.body.members.map(({ id }) => id)))
+  const bound = new Set(sweep.open.flatMap((one) => one.body.members.map(({ id }) => id)))
   // Only services are deleted before an apply.
   const servicesOnly = policy.pruneFirst && progress !== 'applied'
   const objects = allIn(running).filter(
@@ -334,7 +337,7 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
   const declaring = Map.groupBy(gate.ground.declared, placeKey)
   const byName = new Map(applications.map((one) => [one.application, one]))
   const rest: OwnedRelease[] = []
-  const retained = new Set(input.open.flatMap(({ body }) => (body.retention === undefined ? [] : [body.uid])))
+  const retained = new Set(sweep.open.flatMap(({ body }) => (body.retention === undefined ? [] : [body.uid])))
   const successorOf = ({ uid, application }: OwnedRelease): string | undefined =>
     retained.has(uid) ? applications.find(({ history }) => history.renamedFrom?.includes(application ?? ''))?.application : undefined
   for (const records of input.records.releases) {
@@ -350,7 +353,7 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
     else {
       const found = droppedObjects(sweep, input, declaration, records)
       if (found === null) continue
-      for (const removal of input.open)
+      for (const removal of sweep.open)
         if (removal.body.uid === owned.uid) survey.terms.set(removal.id, unitOf(sweep, input, { ...found, objects: [], removal }))
       for (const unit of droppedUnits(sweep, input, found)) {
         if (unit.objects.length > 0) survey.units.push(unit)
@@ -369,7 +372,7 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
     )
     return input.records.releases
       .filter(({ uid }) => lost.has(uid) && !retained.has(uid))
-      .flatMap((records) => volumesToDelete(records, volumesLeftBy(sweep, records, volumes, [...input.open, ...input.withdrawn])))
+      .flatMap((records) => volumesToDelete(records, volumesLeftBy(sweep, records, volumes, [...sweep.open, ...input.withdrawn])))
   }
   for (const one of candidates) {
     const records = input.records.releases.find(({ uid }) => uid === one.uid)

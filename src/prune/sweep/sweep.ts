@@ -20,7 +20,7 @@ import { approveCommand, endFindings, openFindings, unitIn, watch } from './watc
 /** The interval between sweeps while nothing happens. A snapshot of that age is good enough for reporting. */
 export const sweepEveryMs = 60_000
 
-type Begun = Omit<Sweep, 'declared' | 'basis' | 'overrides'>
+type Begun = Omit<Sweep, 'declared' | 'basis' | 'overrides' | 'open'>
 
 interface Surveyed {
   sweep: Sweep
@@ -31,7 +31,7 @@ interface Surveyed {
 
 const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonly PruneRemoval[], withinMs: number): Promise<Surveyed> => {
   const declared = begun.declarations()
-  const sweep = { ...begun, declared, overrides, basis: basisOf(declared) }
+  const sweep = { ...begun, declared, overrides, open, basis: basisOf(declared) }
   const gate = gateOf({ ...declared, overrides }, sweep.clusterId)
   const at = await sweep.loop.store.now()
   const nothing = (why: string): Surveyed => ({ sweep, gate, at, survey: unread(why) })
@@ -46,7 +46,7 @@ const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonl
     return nothing(`this controller may not write to the Swarm: ${standing?.why ?? 'it has not registered yet'}`)
   const names = records.records.releases.map((one) => one.release)
   const withdrawn = names.length === 0 ? [] : await sweep.loop.store.read((session) => withdrawnPruneRemovals(session, sweep, names))
-  const input = { gate, observation, records: records.records, open, withdrawn, appSetChanged: standing.appSetChanged }
+  const input = { gate, observation, records: records.records, withdrawn, appSetChanged: standing.appSetChanged }
   return { sweep, gate, at, survey: known(surveyOf(sweep, input)) }
 }
 

@@ -99,6 +99,29 @@ describe('the successor of a deleted service', { timeout: 120_000 }, () => {
   })
 })
 
+describe('a service that is declared at zero', { timeout: 120_000 }, () => {
+  const atZero = { ...db, deploy: { replicas: 0 } }
+
+  it('keeps its successor on the node with the data', async () => {
+    const w = await deployed()
+    expect(await w.plan({ db, postgres: db })).toEqual([])
+    expect(await w.plan({ db: atZero, postgres: db })).toEqual([mentions('refused', pin), mentions('in an earlier commit')])
+    w.commit({ db: atZero })
+    await w.pass()
+    w.commit({ db: atZero, postgres: db })
+    await w.pass()
+    expect([w.replicas('pg_postgres'), (await w.shown()).error]).toEqual([undefined, mentions(pin)])
+    expect(await w.plan({ db: atZero, postgres: pinned('node.hostname == host-node2') })).toEqual([])
+  })
+
+  it('does not block the return of another service', async () => {
+    const w = await deployed({ services: { db, worker: db } })
+    w.commit({ db: atZero, worker: atZero })
+    await w.pass()
+    expect(await w.plan({ db, worker: atZero })).toEqual([mentions('warning', pin)])
+  })
+})
+
 it('stops nothing under pruneFirst until the successor is pinned', { timeout: 120_000 }, async () => {
   const w = await deployed({ policy: pruneFirst })
   w.commit({ postgres: db })

@@ -109,6 +109,25 @@ describe('a new writer', { timeout: 120_000 }, () => {
   })
 
   it.each([
+    ['both are at zero', { db }, [undefined, undefined, 1]],
+    ['one still runs', { db, backup }, [1, 0, undefined]],
+  ])('follows the sidecars of two releases only if neither runs: %s', async (_, kept, replicas) => {
+    const w = await deployed(pruning, { db, backup })
+    const web = { image: 'web:1' }
+    const state = () => ['pg_backup', 'store_backup', 'pg_dump'].map((name) => w.replicas(name))
+    w.repo.commit({ 'shop.releases.yaml': releaseFile({ pg: {}, store: {} }), 'store.yml': stack({ web, backup }, { external: true }) })
+    await w.pass(2)
+    w.repo.commit({ 'store.yml': stack({ web }, { external: true }) })
+    await w.push(kept)
+    if (!kept.backup) await w.approve()
+    await w.pass()
+    expect(state()).toEqual([replicas[0] ?? 0, 0, undefined])
+    await w.push({ db, dump: backup })
+    await w.pass(4)
+    expect(state()).toEqual(replicas)
+  })
+
+  it.each([
     ['a prune', db, { web: { image: 'web:1' } }, 0],
     ['a commit', db, { db: { ...db, deploy: { replicas: 0 } } }, 0],
     ['a prune, unless it shares the volume', shares, { web: { image: 'web:1' } }, 1],

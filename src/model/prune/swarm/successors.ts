@@ -1,6 +1,6 @@
 /**
- * Keeps a successor with the data of the dropped service whose volume it takes over. Swarm does not schedule a task near its volume, and
- * any other node creates an empty one.
+ * Keeps a successor with the data of the dropped or stopped service whose volume it takes over. Swarm does not schedule a task near its
+ * volume, and any other node creates an empty one.
  */
 import { labelOf, nameIn } from '../diff/observed.ts'
 import { valueAt, type JsonMap } from '../document.ts'
@@ -26,6 +26,7 @@ export interface Succession extends VolumeLocations {
   /** The specs in the release's current revision. */
   recorded: readonly JsonMap[]
   isDropped: (service: string) => boolean
+  isDeclaredAtZero: (service: string) => boolean
   wereDeclaredTogether: (service: string, other: string) => boolean
 }
 
@@ -35,21 +36,28 @@ export interface PlacementProblem {
 }
 
 /** The earlier writers of the volume that are most like the service. A dropped sidecar may have run beside an empty copy. */
-const predecessorsOf = (service: JsonMap, successor: Writer, { lastRuns, places, live, recorded, isDropped }: Succession): Writer[] => {
+const predecessorsOf = (service: JsonMap, successor: Writer, succession: Succession): Writer[] => {
+  const { lastRuns, places, live, recorded, isDropped, isDeclaredAtZero } = succession
   const isOnVolume = ({ volume }: { volume: string }): boolean => volume === successor.volume
+  // A service that returns to its own data does not succeed one that stays at zero.
+  const isReturn = lastRuns.filter(isOnVolume).some((one) => one.service === successor.service)
+  const isRetired = (one: Writer): boolean => isDropped(one.service) || (!isReturn && isDeclaredAtZero(one.service))
   const everUsed = [...new Set(places.filter(isOnVolume).map((one) => one.nodeId))]
   const current = [...live, ...recorded].flatMap(writersOf).filter(isOnVolume)
   // A service that stopped under an earlier version has no last run. Its node is known only if the volume never had another.
-  const dropped = current.filter((one) => isDropped(one.service)).map((one) => ({ ...one, nodeIds: everUsed.length === 1 ? everUsed : [] }))
-  const writers = [...new Map([...dropped, ...lastRuns.filter(isOnVolume)].map((one) => [one.service, one])).values()]
+  const retired = current.filter(isRetired).map((one) => ({ ...one, nodeIds: everUsed.length === 1 ? everUsed : [] }))
+  const writers = [...new Map([...retired, ...lastRuns.filter(isOnVolume)].map((one) => [one.service, one])).values()]
   const narrow = (all: Writer[], isCloser: (one: Writer) => boolean): Writer[] => (all.some(isCloser) ? all.filter(isCloser) : all)
   const servers = narrow(writers, (one) => !one.isTask)
-  const candidates = servers.filter((one) => isDropped(one.service) || one.service === successor.service)
+  const candidates = servers.filter((one) => isRetired(one) || one.service === successor.service)
   const similar = narrow(candidates, (one) => one.repository === successor.repository)
   const nameInStack = successor.service.slice(labelOf(service, namespaceLabel)?.length)
-  const namesakes = narrow(similar, (one) => isDropped(one.service) && one.service.endsWith(nameInStack))
-  const recent = narrow(namesakes, (one) => dropped.some((each) => each.service === one.service))
-  return recent.filter((one) => !one.isRemote)
+  const namesakes = narrow(similar, (one) => isRetired(one) && one.service.endsWith(nameInStack))
+  // A service can stay at zero indefinitely, so it is neither more nor less recent than a dropped one.
+  const atZero = namesakes.filter((one) => isDeclaredAtZero(one.service))
+  const others = namesakes.filter((one) => !atZero.includes(one))
+  const recent = narrow(others, (one) => retired.some((each) => each.service === one.service))
+  return [...recent, ...atZero].filter((one) => !one.isRemote)
 }
 
 const nodeNames = (ids: readonly string[], nodes: readonly PlacementNode[], { places }: Succession): string => {

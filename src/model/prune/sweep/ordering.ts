@@ -79,10 +79,20 @@ export const volumeWait = (application: string, services: readonly Pick<ServiceR
     : `service ${names.join(', ')} may be an unfinished migration, so the volumes stay until it completes or has run for 7 days; if it is a server, add ${roleLabel}: server to its deploy.labels; ${overrideText(application)}`
 }
 
-/** Whether the services that a removal has stopped are the only cause of a commit's refusal. Each would then wait for the other. */
-export const isOnlyCause = (removal: PruneRemoval | undefined, refusalCauses: readonly (string | null)[]): boolean => {
-  if (removal === undefined || removal.body.scaledAt === null || refusalCauses.length === 0) return false
-  return refusalCauses.every((cause) => removal.body.members.some(({ kind, name }) => kind === 'service' && name === cause))
+const hasStopped = ({ body }: PruneRemoval, service: string | null): boolean =>
+  body.scaledAt !== null && body.members.some(({ kind, name }) => kind === 'service' && name === service)
+
+/**
+ * Whether a removal at zero, alone or with others at zero, is the only cause of a commit's refusal. The removal and the commit would then
+ * wait for each other.
+ */
+export const isOnlyCause = (
+  removal: PruneRemoval | undefined,
+  open: readonly PruneRemoval[],
+  refusalCauses: readonly (string | null)[],
+): boolean => {
+  if (removal === undefined || !refusalCauses.some((cause) => hasStopped(removal, cause))) return false
+  return refusalCauses.every((cause) => [removal, ...open].some((one) => hasStopped(one, cause)))
 }
 
 export const notAppliedText = (application: string): string => `${application} has not been applied successfully at its current commit`
