@@ -22,7 +22,7 @@ export const computerAt = (root, env = {}) => {
     return ran.out
   }
   const folder = join(root, 'rehearsals')
-  return { ...box, ok, rehearsals: () => (existsSync(folder) ? readdirSync(folder).filter((name) => !name.endsWith('.lock')) : []) }
+  return { ...box, ok, rehearsals: () => (existsSync(folder) ? readdirSync(folder).filter((name) => !name.includes('.lock')) : []) }
 }
 
 export const checksWith = (result, out) => [...out.matchAll(new RegExp(`^${result} +(\\w+)`, 'gm'))].map(([, name]) => name)

@@ -1,7 +1,7 @@
 /** Matched against `FILE: TEXT`. */
 export const otherSubjects = [
   // Followed in test/rehearsal
-  /^cli\/backend-test\/rehearsal/,
+  /^cli\/backend-test/,
   // Swarm and runners
   /^(cli|model)\/(prune|runners)|leasehold swarm /,
   // Sweeps, with their plans and findings
