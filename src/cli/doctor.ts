@@ -10,6 +10,7 @@ import { unknownVariables, unknownVariableText } from '../model/settings/environ
 import { ignoredInDirectMode } from '../model/settings/ineffective.ts'
 import type { DoctorCheck, ProjectView } from '../model/wire/index.ts'
 import { openClaims } from '../store/claims.ts'
+import { rehearsalChecks } from './backend-test/rehearsal/unfinished.ts'
 import { act, type Cli } from './support/cli.ts'
 import { asCliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { ApiError, type Client } from './support/http.ts'
@@ -54,6 +55,7 @@ const localChecks = (settings: Settings): DoctorCheck[] => [
   dataCheck(settings.data.value),
   tokenCheck(settings.data.value),
   claimsCheck(settings.data.value),
+  ...rehearsalChecks(settings),
 ]
 
 const environmentCheck = (cli: Cli): DoctorCheck => {

@@ -70,6 +70,7 @@ withOwnDocker('on Docker', () => {
         process.kill(-Number(test.child.pid), 'SIGINT')
         const { status, out } = await test.ended
         expect([status, checksWith('ok', out).at(-1), test.rehearsals()], out).toEqual([1, 'cleanup', []])
+        expect(out).toContain('The test was interrupted')
       },
     )
 
@@ -81,7 +82,8 @@ withOwnDocker('on Docker', () => {
     it('deletes an orphan that has stopped since, as after a reboot', async () => {
       const docker = dockerAt((await dockerEngine()).host)
       for (const one of theirs) if (one.endsWith(' running')) await docker('stop', one.split(' ')[0])
-      await neighbour.ok(printedCleanup(neighbour.said.err))
+      await neighbour.ok(printedCleanup((await neighbour.cli(['doctor'])).out))
+      expect((await neighbour.cli(['doctor'])).out).not.toContain('--cleanup')
       expect([...(await everything())].filter((name) => !['bridge', 'host', 'none'].includes(name))).toEqual([])
     })
   })

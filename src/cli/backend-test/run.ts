@@ -68,7 +68,11 @@ export const recordResults = async (
   const { cli, flags } = invocation
   const interrupts = catchInterrupts()
   const results: Results = { steps: [], checks: [] }
-  const attempt = (work: Work): Promise<BackendCheck> => work(interrupts.abortOnNext()).catch((error: unknown) => failed(messageOf(error)))
+  const attempt = (work: Work): Promise<BackendCheck> => {
+    const signal = interrupts.abortOnNext()
+    signal.addEventListener('abort', () => cli.say('interrupted; ending this step'))
+    return work(signal).catch((error: unknown) => failed(messageOf(error)))
+  }
   const print = (result: string, name: string, detail: string): void => {
     if (!flags.json) cli.io.out(`${result.padEnd(8)}${name.padEnd(8)}${printable(cli.advise(detail))}\n`)
   }
@@ -93,6 +97,7 @@ export const recordResults = async (
     interrupts.close()
     if (process.stdout.writable) process.stdout.off('error', ignore)
   }
+  if (interrupts.total() > 0) results.interrupted = true
   cli.exitCode = hasPassed(results) ? 0 : 1
   return results
 }

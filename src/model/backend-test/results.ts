@@ -9,6 +9,7 @@ type RehearsalCheck = 'earlier' | 'orphan' | 'crash' | 'timer' | 'report' | 'spa
 export type CheckName = 'lookup' | 'sweep' | 'armed' | 'moved' | RehearsalCheck
 
 export interface Results {
+  interrupted?: true
   steps: (BackendCheck & { step: StepName })[]
   checks: (Omit<BackendCheck, 'result'> & { check: CheckName; result: BackendCheck['result'] | 'warning' })[]
 }
@@ -20,6 +21,7 @@ export const summaryOf = (backend: string, results: Results): string => {
   const skips = results.checks.filter(({ result }) => result === 'skipped').length
   return [
     `Backend ${backend} ${hasPassed(results) ? 'passed' : 'failed'} the test.`,
+    ...(results.interrupted ? ['The test was interrupted.'] : []),
     ...(warnings > 0 ? [`${counted(warnings, 'warning')}: machines could be left running.`] : []),
     ...(skips > 0 ? [`${counted(skips, 'check')} skipped.`] : []),
   ].join(' ')
@@ -43,6 +45,7 @@ export const publicReport = ({ version, platform, provider, mode, seconds }: Rep
   provider: publicProviders.includes(provider) ? provider : 'other',
   mode,
   passed: hasPassed(results),
+  interrupted: results.interrupted === true,
   seconds,
   steps: results.steps.map(({ step, result }) => ({ step, result })),
   checks: results.checks.map(({ check, result, verdict = '' }) => ({

@@ -46,6 +46,6 @@ export const findLocalBackend = async (settings: Settings, name: string, isDirec
   }
   if (name === 'local' && isLinux) return { provider: 'process', config: {}, scope: null, origin: 'the defaults', boxesFolder: data.value }
   throw usageError(
-    `--full needs the settings of backend "${name}", and this computer has none. For a remote coordinator's backend, run the test on that coordinator's host. Or add the backend here with "leasehold backend add NAME --direct --provider PROVIDER"`,
+    `--full needs the settings of backend "${name}", and this computer has none. Check the name with "leasehold backend list". For a remote coordinator's backend, run the test on that coordinator's host. Or add the backend here with "leasehold backend add NAME --direct --provider PROVIDER"`,
   )
 }

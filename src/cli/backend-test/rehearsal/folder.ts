@@ -1,5 +1,5 @@
 /** A rehearsal's folder, `rehearsals/ID` in the data folder. Only the process that has its lock uses its database and starts its coordinator. */
-import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { installationOf } from '../../../engine/installation/index.ts'
 import { closeShared } from '../../../lib/remote/shared-ssh.ts'
@@ -15,6 +15,7 @@ import type { Io } from '../../support/io.ts'
 import type { Orders } from './child.ts'
 import { startCoordinator, type Coordinator } from './coordinator.ts'
 import type { Fault } from './faults.ts'
+import { rehearsalsFolder } from './unfinished.ts'
 
 export interface Rehearsal {
   folder: string
@@ -27,16 +28,11 @@ export interface Rehearsal {
   close(folder: 'keep' | 'delete'): Promise<void>
 }
 
-const rootOf = ({ data }: Settings): string => join(data.value, 'rehearsals')
-
-export const rehearsalIds = (settings: Settings): string[] =>
-  existsSync(rootOf(settings)) ? readdirSync(rootOf(settings)).filter((name) => /^[0-9a-f]{12}$/.test(name)) : []
-
 /** Creates the folder if it is missing. */
 export const openRehearsal = async (io: Io, settings: Settings, id: string): Promise<Rehearsal | 'running'> => {
-  const folder = join(rootOf(settings), id)
+  const folder = join(rehearsalsFolder(settings), id)
   const dataFolder = settings.data.value
-  mkdirSync(rootOf(settings), { recursive: true, mode: 0o700 })
+  mkdirSync(rehearsalsFolder(settings), { recursive: true, mode: 0o700 })
   // The lock comes before the folder, so that no other process takes a new rehearsal for an abandoned one.
   const unlock = await tryFileLock(`${folder}.lock`)
   if (unlock === null) return 'running'

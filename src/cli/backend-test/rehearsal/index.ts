@@ -16,9 +16,10 @@ import { testBox } from '../steps.ts'
 import { accountOf, openAccount } from './account.ts'
 import { findLocalBackend, type LocalBackend } from './backend.ts'
 import { cleanUp } from './cleanup.ts'
-import { openRehearsal, rehearsalIds, type Rehearsal } from './folder.ts'
+import { openRehearsal, type Rehearsal } from './folder.ts'
 import { awaitBackstop, crashDuringCreate, makeOrphan, type Step } from './machines.ts'
 import { deleteOrphan, reportOrphan, spareHeld } from './sweeps.ts'
+import { rehearsalIds } from './unfinished.ts'
 
 /** The user may type it in another shell, so it names a data folder that is not the default. */
 const cleanupCommand = ({ options }: Invocation, { data }: Settings): string =>
