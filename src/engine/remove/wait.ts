@@ -69,9 +69,8 @@ export const wait = async (pass: Pass, step: WaitStep): Promise<void> => {
         if (removal.held_by !== by) await appendEvents(tx, [event(tx, 'removal.held', { by }, about(pass, lease))])
         await reportKept(tx, pass, row, lease, step.signs ?? [])
       })
-    case 'no-provider':
-    case 'unknown-account': {
-      const why = 'why' in step ? step.why : missingProvider(removal.provider)
+    case 'no-provider': {
+      const why = missingProvider(removal.provider)
       unreachable(why)
       return ifLocked(pass, (tx) => writes.unlockRemoval(tx, removal.id, tx.now + outOfReachMs, why))
     }

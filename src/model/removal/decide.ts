@@ -54,8 +54,7 @@ export const nextStep = (facts: Facts): Step => {
   // The credentials must reach the removal's own account. A blocked removal is not being tried, so it does not fail.
   const account = checkAccount(facts)
   if (account !== null) return account
-  if (reads.account)
-    return block === null ? fail(facts, reads.account.why) : { kind: 'wait', reason: 'unknown-account', why: reads.account.why }
+  if (reads.account && block === null) return fail(facts, reads.account.why)
 
   // No hold, freeze, stop or sweep mode may apply.
   if (block !== null) return { kind: 'wait', reason: 'blocked', why: block }

@@ -100,7 +100,6 @@ export type WaitStep = { kind: 'wait' } &
   (
     | { reason: 'blocked'; why: string; refusal?: 'protected' | 'blocked'; signs?: readonly Sign[] }
     | { reason: 'no-provider' | 'throttled' }
-    | { reason: 'unknown-account'; why: string }
     | { reason: 'other-account'; why: string; reached: string }
     | { reason: 'invisible'; until: number }
     | { reason: 'verifying'; afterMs: number }

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { updateBackend } from '../../../src/engine/admin/backends/update.ts'
 import { readReviewQueue } from '../../../src/engine/admin/health/review-queue.ts'
-import { addHold, closeRemoval, createFleet, deleteBackend } from '../../../src/engine/admin/index.ts'
+import { addHold, closeRemoval, createFleet, deleteBackend, removeHold } from '../../../src/engine/admin/index.ts'
 import { createLeaseChecks } from '../../../src/engine/leases/check.ts'
 import { listLeases, releaseLease } from '../../../src/engine/leases/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
@@ -45,6 +45,18 @@ eachStore('after a change outside Leasehold', (open) => {
     for (const id of [removal, lease.instanceID]) await expect(close(id)).rejects.toMatchObject({ code: 'removal_not_stopped' })
     await one.advanceInSteps(2, 300)
     expect(machines(one)).toEqual([])
+  })
+
+  it('a removal in an unreadable account names its hold, and the account once the hold is lifted', async () => {
+    const { one, context, outside, stop, hold } = await start()
+    const lease = await one.lease()
+    const { id } = await hold(lease)
+    outside.loseAccount()
+    await stop(lease)
+    expect((await one.leaseView(lease.id)).cleanup).toMatchObject({ state: 'held', heldBy: expect.stringContaining(id) })
+    await removeHold(context, root, id)
+    await one.advance(0)
+    expect((await one.leaseView(lease.id)).cleanup.accountUnreachable).toBe(true)
   })
 
   it('live, retained, held and pooled boxes block a move, and nothing but the flag moves a backend', async () => {

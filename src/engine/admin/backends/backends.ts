@@ -3,7 +3,7 @@ import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { parsePriceTable } from '../../../model/cost.ts'
 import { isMapping } from '../../../lib/mapping.ts'
 import { errorText } from '../../../lib/redact.ts'
-import { removeBackendCommand } from '../../../model/account.ts'
+import { projectFlag, removeBackendCommand } from '../../../model/account.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isScratchLabel } from '../../../model/keeping/scratch.ts'
 import { keepTagWarnings } from '../../../model/labels/keep.ts'
@@ -213,7 +213,10 @@ const refuseForFleets = async (tx: Tx, project: string, backend: string): Promis
   const fleets = (await listFleets(tx, project)).filter((row) => row.backend === backend && row.deleted_at === null)
   if (fleets.length === 0) return
   const names = fleets.map((row) => row.name)
-  throw new LeaseholdError('in_use', `backend "${backend}" is used by fleet ${names.join(', ')}; run "leasehold fleet delete" first`)
+  throw new LeaseholdError(
+    'in_use',
+    `backend "${backend}" is used by fleet ${names.join(', ')}; run "leasehold fleet delete ${names[0]}${projectFlag(project)}" first`,
+  )
 }
 
 const refuseForHosts = async (tx: Tx, project: string, backend: string): Promise<void> => {
