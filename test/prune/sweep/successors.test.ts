@@ -70,6 +70,18 @@ describe('the successor of a deleted service', { timeout: 120_000 }, () => {
     expect(await w.plan({ postgres: db })).toEqual(notes)
   })
 
+  it('is told of an older copy of the volume, and of a predecessor that a revert could move', async () => {
+    const w = await deployed()
+    const refusal = async () => (await w.plan({ postgres: db }))[0]
+    expect(await refusal()).toMatch(/host-node2[^;]*; pin pg_db there too/)
+    w.fake.tasks.set('pg_db', [{ node: 1 }])
+    await w.pass()
+    expect(await refusal()).toContain('node host-node2 has also had that volume')
+    w.commit({ db: pinned('node.hostname == host-node1') })
+    await w.pass()
+    expect(await refusal()).not.toContain('a revert')
+  })
+
   it('follows its namesake in a renamed release, not a sidecar of the same image', async () => {
     const w = await deployed({ services: { db, dump: db } })
     w.fake.take('service', 'pg_db')

@@ -72,6 +72,19 @@ const pinText = (service: JsonMap, withData: readonly PlacementNode[], nodes: re
   return admittedNodes(service, withData).length > 0 ? `add ${constraints} to ${key}` : `replace ${key} with ${constraints}`
 }
 
+/** An unpinned predecessor may already have moved away from its data, and can do so when it is restored. */
+const cautionsFor = ({ service, volume, nodeIds }: Writer, nodes: readonly PlacementNode[], { places, live }: Succession): string[] => {
+  const others = nodes.filter(({ id }) => !nodeIds.includes(id))
+  const withCopy = others.filter(({ id }) => places.some((one) => one.volume === volume && one.nodeId === id))
+  const canMove = live.some((spec) => nameIn(spec) === service && admittedNodes(spec, others).length > 0)
+  return [
+    ...(withCopy.length > 0
+      ? [`node ${withCopy.map(nodeText).join(', ')} has also had that volume, so first check which copy has the data`]
+      : []),
+    ...(canMove ? [`pin ${service} there too, in an earlier commit, or a revert can restart it without the data`] : []),
+  ]
+}
+
 const problemsBeforeStart = (service: JsonMap, predecessor: Writer, succession: Succession): PlacementProblem[] => {
   // A service that returns under its own name only gets a warning, so that no revert or repair is blocked.
   const isReturn = predecessor.service === nameIn(service)
@@ -96,7 +109,7 @@ const problemsBeforeStart = (service: JsonMap, predecessor: Writer, succession: 
   if (admitted.length === 1 && namesNode(service))
     return warn(`${lastRun}, but is pinned to node ${admitted.map(nodeText).join()}: unless you have copied the data there, ${pin}`)
   const risk = admitted.length === 0 ? 'its constraints admit no node' : 'could start on another node without the data'
-  return [{ severity, text: `${lastRun}, but ${risk}: ${pin}` }]
+  return [{ severity, text: [`${lastRun}, but ${risk}: ${pin}`, ...cautionsFor(predecessor, nodes, succession)].join('; ') }]
 }
 
 /** An automated sync applies a plan at once, so the status keeps its warning. */
