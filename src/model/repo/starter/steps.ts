@@ -41,7 +41,7 @@ interface Translated {
   notes: Note[]
 }
 
-const noCommand = `echo 'No test command is known. Set jobs.test.run in .leasehold.yml.' >&2\nfalse`
+const noCommand = `echo 'No test command is known. Replace jobs.test.run in .leasehold.yml.' >&2\nfalse`
 
 /** Only root can write to the image's global folder. */
 const userPrefix = '[ "$(id -u)" = 0 ] || export npm_config_prefix="$HOME/.local" PATH="$HOME/.local/bin:$PATH"'
