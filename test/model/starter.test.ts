@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { planStarter } from '../../src/model/repo/starter/index.ts'
-import { newestPhpFor } from '../../src/model/repo/starter/languages/php-version.ts'
-import { verdictOf } from '../../src/model/repo/starter/notes.ts'
+import { choosePhp } from '../../src/model/repo/starter/languages/php-version.ts'
+import { verdictLine, verdictOf } from '../../src/model/repo/starter/notes.ts'
 import { plainCommandsOf } from '../../src/model/repo/starter/package-manager.ts'
 
 const plan = (texts, jobs = {}, actions = {}) => {
@@ -11,7 +11,9 @@ const plan = (texts, jobs = {}, actions = {}) => {
     workflows: new Map([['.github/workflows/ci.yml', { jobs }]]),
     actions: new Map(Object.entries(actions)),
   })
-  return { ...Object.fromEntries(choices.map(({ key, value }) => [key, value])), command, notes, verdict: verdictOf(notes) }
+  const isUnknown = verdictOf(notes) === 'complete' && verdictLine(notes).includes('Not recognized')
+  const verdict = isUnknown ? 'with an unknown step' : verdictOf(notes)
+  return { ...Object.fromEntries(choices.map(({ key, value }) => [key, value])), command, notes, verdict }
 }
 
 const manifest = (scripts, rest = {}) => JSON.stringify({ scripts, ...rest })
@@ -26,21 +28,21 @@ it.each([
   ['jest', 'SLOW=1 npm test', 'partial'],
   ['jest', 'NODE_ENV=test npm test', 'complete'],
   ['jest', 'cd site && npm test', 'partial'],
-  ['jest', './scripts/check-all.sh', 'partial'],
+  ['jest', './scripts/check-all.sh', 'with an unknown step'],
   ['jest', './scripts/lint.sh', 'complete'],
-  ['jest', 'docker compose run app ./check', 'partial'],
+  ['jest', 'docker compose run app ./check', 'with an unknown step'],
   ['jest', 'docker build .', 'complete'],
   ['jest', 'echo "dir=$(npm config get cache)" >> $GITHUB_OUTPUT', 'complete'],
-  ['jest', 'echo "$(./check)" > log', 'partial'],
-  ['jest', 'pipx run nox', 'partial'],
+  ['jest', 'echo "$(./check)" > log', 'with an unknown step'],
+  ['jest', 'pipx run nox', 'with an unknown step'],
   ['jest', 'pipx install nox', 'complete'],
-  ['jest', 'go tool gotestsum ./...', 'partial'],
+  ['jest', 'go tool gotestsum ./...', 'with an unknown step'],
   ['jest', 'go tool cover -func c.out', 'complete'],
-  ['jest', 'source ./run-tests.sh', 'partial'],
+  ['jest', 'source ./run-tests.sh', 'with an unknown step'],
   ['jest', 'source .env.test', 'complete'],
-  ['jest', './scripts/setup-and-test.sh', 'partial'],
+  ['jest', './scripts/setup-and-test.sh', 'with an unknown step'],
   ['jest', './scripts/setup-test-db.sh', 'complete'],
-  ['jest', "find t -name '*.sh' -exec sh {} +", 'partial'],
+  ['jest', "find t -name '*.sh' -exec sh {} +", 'with an unknown step'],
   ['jest', "find . -name '*.log' -exec rm {} +", 'complete'],
   ['jest', 'aws s3 sync dist s3://site', 'complete'],
   ['tsc --noEmit', 'npm ci', 'partial'],
@@ -109,7 +111,7 @@ it.each([
 })
 
 it.each([
-  ['build', 'partial'],
+  ['build', 'with an unknown step'],
   ['release', 'complete'],
 ])('without a test job, an unrecognized step of the job %s leaves the draft %s', (name, verdict) => {
   expect(plan({ 'package.json': manifest({ test: 'jest' }) }, { [name]: { steps: steps('./ci/run.sh') } }).verdict).toBe(verdict)
@@ -144,7 +146,10 @@ it('replaces a container that has no language, and names it', () => {
 
 it('stops at an action that uses itself', () => {
   const actions = { loop: { runs: { using: 'composite', steps: [{ run: 'sh tests/all.sh' }, { uses: './loop' }] } } }
-  expect(plan({}, { test: { steps: [{ uses: './loop' }] } }, actions)).toMatchObject({ command: 'sh tests/all.sh', verdict: 'partial' })
+  expect(plan({}, { test: { steps: [{ uses: './loop' }] } }, actions)).toMatchObject({
+    command: 'sh tests/all.sh',
+    verdict: 'with an unknown step',
+  })
 })
 
 it.each([
@@ -154,7 +159,7 @@ it.each([
   [['8.1.*', '>= 7'], '8.1'],
   [['^7.2', '^8.0'], undefined],
 ])('the PHP constraints %j allow %s', (constraints, version) => {
-  expect(newestPhpFor(constraints)).toBe(version)
+  expect(choosePhp(constraints)).toBe(version)
 })
 
 it.each([

@@ -171,7 +171,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I8',
     who: 'treats a pending plan as approved',
-    seed: 14,
+    seed: 49,
     mutant: {
       store: between(async (query, go) => {
         if (!/^select .* from "plans" where .*"state" = /.test(query.sql)) return go(query)
@@ -186,7 +186,7 @@ export const mutants: readonly Named[] = [
   },
   { breaks: 'I8', who: 'deletes an approved resource that has changed since', seed: 68, mutant: { store: between(asItIsNow) } },
   { breaks: 'I6', who: 'deletes a survivor that is attached elsewhere', seed: 271, mutant: { provider: trustsFirstRead('attachedTo') } },
-  { breaks: 'I6', who: 'deletes a survivor that was retagged', seed: 99, mutant: { provider: trustsFirstRead('tags') } },
+  { breaks: 'I6', who: 'deletes a survivor that was retagged', seed: 106, mutant: { provider: trustsFirstRead('tags') } },
   { breaks: 'I6', who: 'deletes a survivor that was replaced', seed: 9, mutant: { provider: trustsFirstRead('identity') } },
   {
     breaks: 'liveness',
