@@ -72,15 +72,15 @@ it('names a deleted marker in doctor and creates, and works again once it is reb
   const command = `hcloud firewall create --name leasehold-project --label leasehold_project=${id}`
   expect(await errors()).toMatchObject([{ remedy: expect.stringContaining(command) }])
   expect(await w.create()).toMatchObject({ kind: 'rejected', message: expect.stringContaining('no firewall leasehold-project') })
-  const waiting = await e.start()
-  await e.when(waiting.id, ({ progress }) => progress?.includes('no firewall leasehold-project'))
+  expect(await e.lease()).toMatchObject({ failureCode: 'account_changed', failureError: expect.stringContaining('hcloud firewall create') })
 
   w.fake.answer({ method: 'POST', path: 'firewalls', body: { name: 'leasehold-project' } })
-  expect(await errors()).toMatchObject([{ remedy: expect.stringContaining('rebind') }])
+  expect(await errors()).toMatchObject([{ remedy: expect.stringContaining('rebind') }, { name: 'hetzner: account changed' }])
   ;[...w.fake.firewalls.values()].at(-1).labels = { leasehold_project: `${id}` }
   expect(await errors()).toEqual([])
-  await e.when(waiting.id, ({ state }) => state === 'active')
-  await e.release(waiting.id)
+  const lease = await e.lease()
+  expect(lease.state).toBe('active')
+  await e.release(lease.id)
 })
 
 it.each([
