@@ -132,7 +132,7 @@ const simulated = [
   ['an adoption by slug', [warm, loseClaim, 'admin claims adopt one'], { direct: 'cleanup' }],
   ['doctor: a vanished machine', ['backend update boxes --set group=machine', warm, vanish, 'doctor'], { direct: 'cleanup' }],
   ['doctor: an expired box', [warm, pass(120), 'doctor'], { direct: 'cleanup' }],
-  ['doctor: exhausted retries', [...denied, exhaust, 'doctor'], { direct: 'cleanup' }, cleared],
+  ['doctor: exhausted retries', [...denied, exhaust, 'doctor'], { direct: 'cleanup admin' }, cleared],
   ['doctor: an unreadable box', [warm, fault('get', 'denied'), 'doctor'], { direct: 'admin stop' }, cleared],
   ['a clock that went back', [warm, sql('update clock set newest = newest + 600000'), 'cleanup'], { direct: 'stop' }],
   [

@@ -88,7 +88,12 @@ export const checkAccount = async (context: EngineContext, backend: Backend): Pr
   const { project, name, scope } = backend
   const provider = context.providers.get(backend.provider)
   if (!provider || !scope || isSkipped(context, { project, backend: name })) return []
-  const reading = (): Promise<ScopeOutcome> => scopeOf(provider, JSON.parse(backend.config) as Config)
+  const reading = async (): Promise<ScopeOutcome> => {
+    const config = JSON.parse(backend.config) as Config
+    const cached = await scopeOf(provider, config)
+    // Access may have been restored since the provider cached the other account.
+    return cached.kind === 'known' && cached.scope !== scope ? scopeOf(provider, config, { isFresh: true }) : cached
+  }
   const answer = await withDeadline('reading the account', deadlineMs, new AbortController().signal, reading).catch(() => null)
   if (answer?.kind !== 'known' || answer.scope === scope) return []
   const message = accountChangedText(backend, answer.scope, scope)
