@@ -15,6 +15,9 @@ const endsWithMachine = ({ askedId, machine, keeping, backstopCascades }: Facts)
   const members = keeping?.members ?? []
   if (askedId === null || machine === null || keeping?.isPartial || !members.some(({ resource }) => resource.nativeId === askedId))
     return true
+  const read = members.find(({ resource }) => resource.nativeId === machine.nativeId)
+  // An unreported cascade may still destroy the resource.
+  if (backstopCascades && read?.takesAlong === undefined) return true
   const ending = new Set([machine.nativeId])
   if (backstopCascades)
     for (const id of ending) for (const next of members.find(({ resource }) => resource.nativeId === id)?.takesAlong ?? []) ending.add(next)

@@ -21,6 +21,7 @@ it.runIf(tier === 'release').each([
   ["an orphan's disk that was relabelled partway through its removal", 952],
   ["an orphan's disk whose tags were unreadable for a while", 327],
   ['a create under a freeze', 640],
+  ['the backstop of a disk whose cascade the provider does not report', 74],
   ['a retagged disk whose last retry failed to read it', 775],
   ['orphans that exceed the deletion limits after a failed sweep', 718],
 ])('forecasts %s', async (_, seed) => {
