@@ -229,10 +229,14 @@ const answerOf = (scene: Scene, work: RemovalWork, facts: Facts): Answer => {
   if (next.kind === 'none' || next.kind === 'review')
     return underBlocks(inReview(scene, row, removal, next.kind === 'review' ? next.why : errorOf(row)))
   if (next.kind === 'wait' && next.reason === 'blocked') return blocked(scene, row, facts, blocks)
-  if (removal.wasOutOfReach) return underBlocks(unreachable(scene, errorOf(row), lostAccountStep(closeCommand(row.id))))
+  const restoreOrClose = lostAccountStep(closeCommand(row.id))
+  if (reached !== undefined) return underBlocks(unreachable(scene, errorOf(row), restoreOrClose))
   if (next.kind === 'wait' && next.reason === 'no-provider')
     return underBlocks(unreachable(scene, missingProvider(row.provider), advice('Run a coordinator that has the provider.')))
-  return continuing(scene, row, removal)
+  const answer = continuing(scene, row, removal)
+  if (!removal.wasOutOfReach) return answer
+  // A failed account read may be transient, so the next retry can still delete.
+  return { ...answer, outlook: { ...answer.outlook, next: [...answer.outlook.next, restoreOrClose] } }
 }
 
 const closed = (scene: Scene, { removal: row, config, isAccountLeft }: RemovalWork, { removal }: Facts): Answer => {

@@ -22,6 +22,7 @@ it.runIf(tier === 'release').each([
   ["an orphan's disk whose tags were unreadable for a while", 327],
   ['a create under a freeze', 640],
   ['the backstop of a disk whose cascade the provider does not report', 74],
+  ['a removal whose last account read failed', 125],
   ['a retagged disk whose last retry failed to read it', 775],
   ['orphans that exceed the deletion limits after a failed sweep', 718],
 ])('forecasts %s', async (_, seed) => {
