@@ -59,6 +59,7 @@ const effects = [
   [/^cleanup --forget-reset/, ({ computer, lease }) => expect(computer.claims.ids()).not.toContain(lease.id)],
   [/^(status|list|receipt|events|cleanup --dry-run|admin (claims (show|list)|lease-audit))/, names],
   [/^admin removals show/, prints(/^next step/m)],
+  [/^admin removals list/, prints(/^rm_/m)],
   [/^(stop|cleanup)/, isDeleted],
   [
     /^(discard|admin removals acknowledge)/,
