@@ -48,3 +48,7 @@ const handOverMs = 10_000
 /** Whether a create fails because its backend reaches another account. Another replica first gets the time to take it over. */
 export const failsInOtherAccount = ({ otherReplicas, ageMs }: { otherReplicas: number; ageMs: number }): boolean =>
   otherReplicas === 0 || ageMs >= handOverMs
+
+/** Whether the backend was removed or has moved away from this account. One that has not recorded its account yet has not moved. */
+export const hasLeftAccount = (backend: { scope: string | null } | undefined, scope: string): boolean =>
+  backend === undefined || (backend.scope !== null && backend.scope !== scope)

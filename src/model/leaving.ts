@@ -1,5 +1,5 @@
 /** What keeps a backend from leaving its account, by a move or by its removal, and the step that ends each cause. */
-import { closeCommand, projectFlag } from './account.ts'
+import { closeCommand, type NamedBackend, projectFlag, removeBackendCommand } from './account.ts'
 
 /** A box that is not terminated, or has an unfinished removal. */
 export interface OpenBox {
@@ -22,3 +22,12 @@ export const openBoxText = ({ id, project, lease, removalId, fleet, isHost }: Op
     return `box ${id} belongs to fleet ${fleet}: ${isLost ? close : `run "leasehold fleet scale ${fleet} 0${projectFlag(project)}"`}`
   return `the create of box ${id} has no known result: ${isLost ? close : `see "leasehold explain ${id}"`}`
 }
+
+export type DrainRequest = 'remove' | 'remove-again' | 'add'
+
+/** Whether a removed backend keeps draining. After an outage its sweeps find its orphans, so only a repeated removal ends that. */
+export const waitsForAccount = (facts: { cause: 'replaced' | 'unreadable'; request: DrainRequest; hasSweeps: boolean }): boolean =>
+  facts.cause === 'unreadable' && facts.hasSweeps && facts.request !== 'remove-again'
+
+export const unreadableAccountText = (backend: NamedBackend, why: string): string =>
+  `it cannot be checked for orphans (${why}): restore access or, only if the account is gone for good, run "${removeBackendCommand(backend)}" again`

@@ -101,16 +101,22 @@ export const scopeOf = (
     (signal) => provider.scope(config, { ...options, signal }),
   ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error), ...(error instanceof WaitsForBudget && { rate: throttled }) }))
 
-/**
- * Why the backend does not reach this account now. Null if it does, if only the rate limit prevents the read, or if another replica serves
- * the backend.
- */
-export const whyOutOfReach = async (context: EngineContext, of: BackendKey, scope: string): Promise<string | null> => {
+/** An `unreadable` account may only have an outage. */
+export interface LostAccount {
+  cause: 'replaced' | 'unreadable'
+  why: string
+}
+
+/** Null if the backend reaches this account now, if only the rate limit prevents the read, or if another replica serves the backend. */
+export const findLostAccount = async (context: EngineContext, of: BackendKey, scope: string): Promise<LostAccount | null> => {
   const backend = await context.store.read((session) => findBackend(session, of.project, of.backend))
-  if (!backend) return `backend ${of.backend} no longer exists`
+  if (!backend) return { cause: 'replaced', why: `backend ${of.backend} no longer exists` }
   const provider = context.providers.get(backend.provider)
   if (!provider || isSkipped(context, of)) return null
   const answer = await scopeOf(provider, JSON.parse(backend.config) as Config, { isFresh: true })
-  if (answer.kind === 'known') return answer.scope === scope ? null : otherAccount(answer.scope, scope)
-  return answer.rate?.throttled ? null : `could not read the account: ${errorText(answer.error)}`
+  if (answer.kind === 'known') return answer.scope === scope ? null : { cause: 'replaced', why: otherAccount(answer.scope, scope) }
+  return answer.rate?.throttled ? null : { cause: 'unreadable', why: `could not read the account: ${errorText(answer.error)}` }
 }
+
+export const whyOutOfReach = async (context: EngineContext, of: BackendKey, scope: string): Promise<string | null> =>
+  (await findLostAccount(context, of, scope))?.why ?? null

@@ -1,4 +1,5 @@
 /** The database records of one direct lease, and the claim that must match them. */
+import { hasLeftAccount } from '../../model/account.ts'
 import { claimTime, directAddress, isDirectClaim, type Claim } from '../../model/direct/claim-file.ts'
 import { authorityOf, type Recorded } from '../../model/direct/claim.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -45,7 +46,7 @@ export const findRecord = ({ context }: DirectRuntime, leaseID: string): Promise
     const backend = await findBackend(session, lease.project, lease.backend)
     const hasBackend = backend?.provider === lease.provider
     const config = JSON.parse(hasBackend ? backend.config : '{}') as Record<string, unknown>
-    const isAccountLeft = !hasBackend || backend.scope !== attempt.scope
+    const isAccountLeft = !hasBackend || hasLeftAccount(backend, attempt.scope)
     return { lease, instance, attempt, attempts, removals, config, hasBackend, isAccountLeft }
   })
 

@@ -205,7 +205,7 @@ const unverifiedKey = async (
   return isVerified ? null : full
 }
 
-const explainCompanion = async (
+const explainTracked = async (
   context: EngineContext,
   actor: Actor,
   key: string,
@@ -217,10 +217,9 @@ const explainCompanion = async (
   const recorded = await context.store.read((session) => explainOwner(session, context, owned, now))
   if (!recorded || !visible(actor, recorded)) throw notFound(key, '')
   const tracked = await withSigns(context, recorded, { ref: lookup.ref, attemptId: null, nativeId: lookup.nativeId }, signal)
-  // This is a companion. The attempt's own resource would have been found in the database.
-  const attached = { verdict: 'tracked', reason: 'tracked.attached', text: verdictReasons['tracked.attached'].text }
-  const tree = conclusionNode(attached, now, [lookup.seen, ...tracked.tree.children])
-  return { explained: { ...tracked, ...attached, tree }, ref: lookup.ref, now: await context.store.now() }
+  const conclusion = { verdict: 'tracked', reason: lookup.reason, text: verdictReasons[lookup.reason].text }
+  const tree = conclusionNode(conclusion, now, [lookup.seen, ...tracked.tree.children])
+  return { explained: { ...tracked, ...conclusion, tree }, ref: lookup.ref, now: await context.store.now() }
 }
 
 /**
@@ -245,7 +244,7 @@ export const explainSubject = async (
     const unverified = recordsOnly ? null : await unverifiedKey(context, named, explained, key)
     const live = unverified === null ? null : await readLive(context, actor, unverified, signal)
     if (live?.kind === 'judged') return { explained: live.explained, ref: null, now: await context.store.now() }
-    if (live?.kind === 'tracked' && explained.verdict === 'ended') return explainCompanion(context, actor, key, live, signal)
+    if (live?.kind === 'tracked' && explained.verdict !== 'gone') return explainTracked(context, actor, key, live, signal)
     const group = groupKeyOf(named, key)
     return {
       explained: group && !recordsOnly ? await withSigns(context, explained, group, signal) : explained,
@@ -267,7 +266,7 @@ export const explainSubject = async (
     throw notFound(key, lookup.why === '' ? bare : lookup.why)
   }
   if (lookup.kind === 'judged') return { explained: lookup.explained, ref: null, now: await context.store.now() }
-  return explainCompanion(context, actor, key, lookup, signal)
+  return explainTracked(context, actor, key, lookup, signal)
 }
 
 /** @param key any id, a slug, a reuse name, a ref, `provider/location/native-id`, `project/backend` or `project/fleet`, a project, a scope, or a native id that only one resource has */

@@ -35,7 +35,7 @@ export type LiveRead =
   /** `ref`: the ref in its tags, if any. `token`: the immutable attempt token of a resource without a ref. */
   | { kind: 'judged'; explained: Explained; ref: string | null; token?: string | null }
   /** An active instance is bound to the resource, or to the one that it is attached to. */
-  | { kind: 'tracked'; ref: string; nativeId: string; seen: ExplanationNode }
+  | { kind: 'tracked'; reason: 'tracked.bound' | 'tracked.attached'; ref: string; nativeId: string; seen: ExplanationNode }
   /** `why` is shown to the caller. */
   | { kind: 'unknown'; why: string; hasFailed?: boolean }
 
@@ -238,6 +238,7 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
     const fact = `${kind} ${nativeId} (${seen.name}) in ${location}: ${seen.providerState}${attached}, ref ${seen.tags.ref}`
     return {
       kind: 'tracked',
+      reason: kind === work.provider.ownerKind ? 'tracked.bound' : 'tracked.attached',
       ref: seen.tags.ref,
       nativeId,
       seen: node('listing', listing.startedAt, fact, [placeNode(work, listing.endedAt)]),

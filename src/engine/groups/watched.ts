@@ -1,4 +1,5 @@
 /** Loads what the database knows about the machines that the backstop's loop considers. */
+import { hasLeftAccount } from '../../model/account.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { remainingMachine } from '../../model/removal/backstop.ts'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
@@ -50,7 +51,7 @@ export const loadWatched = (context: EngineContext, attempts: readonly AttemptRo
       if (!backend || !provider) return []
       const instance = instances.get(attempt.instance_id)
       const isOver = attempt.outcome === 'abandoned' || attempt.outcome === 'absent'
-      if (isOver && backend.scope !== null && backend.scope !== attempt.scope) return []
+      if (isOver && hasLeftAccount(backend, attempt.scope)) return []
       const work = works.get(attempt.id)
       const removal = work && { row: work.removal, facts: factsOf(context, work) }
       const machine = machineOf(attempt, removal?.facts)

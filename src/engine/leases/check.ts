@@ -6,6 +6,7 @@ import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
+import { whyBackstopLost } from '../../model/keeping/backstop.ts'
 import type { BackendRow } from '../../store/backends.ts'
 import { backendsToCheck, claimCheck, leasedMachines, type LeasedMachine } from '../../store/lease-checks.ts'
 import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
@@ -37,7 +38,12 @@ const listMachines = async (
       if (item.type === 'coverage' && item.coverage.kind === provider.ownerKind) return
       if (item.type !== 'page' || item.kind !== provider.ownerKind) continue
       const usable = item.resources.filter(({ existence, ended }) => existence !== 'gone' && ended === undefined)
-      for (const one of usable) listed.set(one.resource.immutableId, { ...signFields(one), backstopLost: one.backstopLost })
+      for (const one of usable)
+        listed.set(one.resource.immutableId, {
+          ...signFields(one),
+          backstopLost: whyBackstopLost(provider, one),
+          isStopped: one.power === 'stopped',
+        })
       marked.push(...item.resources.filter(maySignify).flatMap(({ tags }) => tags.ref ?? []))
     }
   }).catch(rethrowIfDeferred)

@@ -9,23 +9,29 @@ import type { EngineContext } from '../context.ts'
 import { instanceTarget, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
 import type { Checked } from './check-machine.ts'
 
-export type ListedMachine = ReadMember & { backstopLost: string | undefined }
+export type ListedMachine = ReadMember & { backstopLost: string | undefined; isStopped: boolean }
 
 const code = 'backstop-lost'
 
-const record = async (tx: Tx, { provider }: Checked, row: LeasedMachine, { resource, backstopLost: why }: ListedMachine): Promise<void> => {
+const record = async (
+  tx: Tx,
+  { provider }: Checked,
+  row: LeasedMachine,
+  { resource, backstopLost: why, isStopped }: ListedMachine,
+): Promise<void> => {
   if (why === undefined) return resolveAbout(tx, 'instance', [row.instance_id], code)
   const [instance] = await lockInstances(tx, [row.instance_id])
   const lease = instance?.lease_id ? await leaseById(tx, instance.lease_id) : undefined
   if (instance?.state !== 'busy' || !lease) return
-  const rearm = provider.rearm && lease.state === 'active' ? `; "leasehold extend ${lease.id} --by 1m" writes a new deadline` : ''
+  const rearm =
+    provider.rearm && lease.state === 'active' && !isStopped ? `; "leasehold extend ${lease.id} --by 1m" writes a new deadline` : ''
   await reportFinding(tx, {
     code,
     project: instance.project,
     scope: instance.scope,
     target: instanceTarget(instance),
     alsoTargets: [leaseTarget(lease)],
-    message: `${resource.nativeId} of lease ${lease.id} has no backstop, because ${why}. Without a coordinator it would keep running and be billed. Undo the change at the provider${rearm}`,
+    message: `${resource.nativeId} of lease ${lease.id} has no backstop, because ${why}. Without a coordinator it would never be deleted, and stay billed. Undo the change at the provider${rearm}`,
     evidence: { ref: row.ref, why },
   })
 }

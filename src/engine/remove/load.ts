@@ -1,4 +1,5 @@
 /** Loads what the state machine needs to know, for many removals at once. */
+import { hasLeftAccount } from '../../model/account.ts'
 import { scratchLabelOf } from '../../model/keeping/scratch.ts'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { blockOf } from '../../model/removal/decide.ts'
@@ -68,7 +69,7 @@ export const readRemovals = async (session: Session, ids: readonly string[], now
       removal,
       attempt,
       backendMissing: backend === undefined,
-      isAccountLeft: backend?.scope !== removal.scope && backend?.scope !== null,
+      isAccountLeft: hasLeftAccount(backend, removal.scope),
       config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown>,
       holds,
       frozenScopes,

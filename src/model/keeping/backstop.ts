@@ -77,3 +77,12 @@ export const noBackstopFact = 'noBackstop'
 
 export const noBackstopText = (cloudId: string): string =>
   `the provider reported no deadline for ${cloudId}, so it may have no backstop: while the coordinator is down, it keeps running and is billed`
+
+/** Why a leased machine's backstop cannot destroy it; undefined if it can, or was never meant to. */
+export const whyBackstopLost = (
+  provider: { backstop: 'none' | 'stops' | 'destroys'; backstopEndsStopped?: true },
+  machine: { backstopLost?: string; power?: 'running' | 'stopped' },
+): string | undefined => {
+  const needsPower = provider.backstop === 'destroys' && !provider.backstopEndsStopped
+  return machine.backstopLost ?? (needsPower && machine.power === 'stopped' ? 'it is stopped' : undefined)
+}

@@ -1,4 +1,5 @@
 /** The review queue: which open findings wait for an operator, and the command that resolves each. */
+import { projectFlag } from '../account.ts'
 import { needsManualReview, type FindingCode } from '../codes.ts'
 import type { SweepMode } from '../settings/sweep.ts'
 import { shortPlanId } from '../sweep/limits.ts'
@@ -35,7 +36,7 @@ export const waitsForOperator = (
 }
 
 export const reviewCommand = ({ id, code, project, target, plan, removal, restarts }: ReviewFacts): string => {
-  const inProject = project === null || project === 'default' ? '' : ` --project ${project}`
+  const inProject = projectFlag(project ?? 'default')
   if (code === 'elsewhere' || code === 'rewound') return 'leasehold admin installation adopt --original-is-stopped --reason TEXT'
   if (code === 'retained-overdue') return `leasehold stop ${target.id}`
   if (code === 'fleet-held') return `leasehold fleet scale ${target.name} --resume${inProject}`

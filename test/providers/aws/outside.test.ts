@@ -4,6 +4,7 @@ import { updateBackend } from '../../../src/engine/admin/backends/update.ts'
 import { readReviewQueue } from '../../../src/engine/admin/health/review-queue.ts'
 import { addHold, closeRemoval } from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
+import { listMachines } from '../../../src/engine/explain/machines.ts'
 import { createLeaseChecks } from '../../../src/engine/leases/check.ts'
 import { extendLease } from '../../../src/engine/leases/extend.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
@@ -54,6 +55,21 @@ withAws('after a change at EC2', () => {
     await extendLease(context, root, lease.id, 60)
     await check()
     expect([await e.findings(), await endersOf()]).toEqual([[], ['expiry', 'backstop']])
+  })
+
+  it('status and machines promise no backstop while a check has last seen the instance stopped', async () => {
+    const { w, e, context, lease, check, InstanceIds } = await start()
+    const recordedEnders = async () => {
+      await check()
+      const status = await explainKey(context, root, lease.id, new AbortController().signal, { recordsOnly: true })
+      const [machine] = await listMachines(context, root, { sort: 'name', order: 'asc', limit: 1, offset: 0 })
+      return [status, machine].map(({ forecast }) => forecast.ends.map(({ by }) => by).join())
+    }
+    await w.ec2.stopInstances({ InstanceIds })
+    expect(await recordedEnders()).toEqual(['expiry', 'expiry'])
+    expect(await e.findings()).toMatchObject([{ code: 'backstop-lost', message: expect.stringContaining('it is stopped') }])
+    await w.ec2.startInstances({ InstanceIds })
+    expect(await recordedEnders()).toEqual(['expiry,backstop', 'expiry,backstop'])
   })
 
   it('explain says first that a denied read prevents the deletion, which it does', async () => {

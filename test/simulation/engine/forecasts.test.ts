@@ -20,6 +20,7 @@ it.runIf(tier === 'release').each([
   ['an orphan that was relabelled while its removal waits for a retry', 513],
   ["an orphan's disk that was relabelled partway through its removal", 952],
   ["an orphan's disk whose tags were unreadable for a while", 327],
+  ['the backstop of a leased machine whose tags were unreadable for a while', 444],
   ['a create under a freeze', 640],
   ['the backstop of a disk whose cascade the provider does not report', 74],
   ['a removal whose last account read failed', 125],

@@ -90,6 +90,22 @@ eachStore('after a change outside Leasehold', (open) => {
     expect(await deleteBackend(context, root, 'local')).toMatchObject({ draining: false, warnings: [] })
   })
 
+  it('a backend that is removed during an outage keeps draining, until its removal is repeated', async () => {
+    const { one, context, outside, operator } = await start()
+    const { cloudID } = await one.orphan()
+    outside.isReadable = false
+    const { draining, warnings } = await deleteBackend(context, root, 'local')
+    expect(draining).toBe(true)
+    outside.isReadable = true
+    await expect(operator.add()).rejects.toThrow(cloudID)
+    outside.recreateAccount()
+    outside.isReadable = false
+    await operator.follow(warnings[0])
+    expect(operator.printed[0]).toContain('no longer swept')
+    outside.isReadable = true
+    await operator.add()
+  })
+
   it('the orphans of a lost account are reported and leave the machines', async () => {
     const { one, outside, operator, move } = await start()
     const { cloudID } = await one.orphan()

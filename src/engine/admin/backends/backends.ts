@@ -4,6 +4,7 @@ import { parsePriceTable } from '../../../model/cost.ts'
 import { isMapping } from '../../../lib/mapping.ts'
 import { errorText } from '../../../lib/redact.ts'
 import { projectFlag, removeBackendCommand } from '../../../model/account.ts'
+import { type DrainRequest, unreadableAccountText, waitsForAccount } from '../../../model/leaving.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isScratchLabel } from '../../../model/keeping/scratch.ts'
 import { keepTagWarnings } from '../../../model/labels/keep.ts'
@@ -128,13 +129,15 @@ export const reportLeft = async (tx: Tx, actor: Actor, backend: BackendRow, acco
 type Drain = { state: 'removed'; warnings: string[] } | { state: 'draining'; why: string }
 
 /** Deletes a removed backend if it has nothing open. */
-const finishDrain = async (context: EngineContext, actor: Actor, backend: BackendRow): Promise<Drain> => {
+const finishDrain = async (context: EngineContext, actor: Actor, backend: BackendRow, request: DrainRequest): Promise<Drain> => {
   const account = await readOldAccount(context, backend)
   return context.store.write(async (tx) => {
     // A sweep or another request may have come first.
     if ((await lockBackend(tx, backend))?.deleted_at !== backend.deleted_at) return { state: 'removed', warnings: [] }
     const why = await whyNotLeaving(tx, backend, account)
     if (why !== null) return { state: 'draining', why }
+    if (account.state === 'out-of-reach' && waitsForAccount({ cause: account.cause, request, hasSweeps: !context.direct }))
+      return { state: 'draining', why: unreadableAccountText(backend, account.why) }
     const warnings = await reportLeft(tx, actor, backend, account)
     await dropBackend(tx, backend)
     return { state: 'removed', warnings }
@@ -145,7 +148,7 @@ const finishDrain = async (context: EngineContext, actor: Actor, backend: Backen
 const freeName = async (context: EngineContext, actor: Actor, project: string, name: string): Promise<string[]> => {
   const earlier = await context.store.read((session) => findBackend(session, project, name))
   if (!earlier || earlier.deleted_at === null) return []
-  const drain = await finishDrain(context, actor, earlier)
+  const drain = await finishDrain(context, actor, earlier, 'add')
   if (drain.state === 'removed') return drain.warnings
   throw new LeaseholdError(
     'already_exists',
@@ -239,7 +242,7 @@ export const deleteBackend = async (
 ): Promise<BackendView & { draining: boolean; warnings: string[] }> => {
   requireAdmin(actor)
   const project = projectFor(actor, named)
-  const row = await context.store.write(async (tx) => {
+  const { row, request } = await context.store.write(async (tx): Promise<{ row: BackendRow; request: DrainRequest }> => {
     const known = await forUpdate(
       tx,
       tx.db.selectFrom('backends').selectAll().where('project', '=', project).where('name', '=', name),
@@ -248,7 +251,7 @@ export const deleteBackend = async (
       if (named !== undefined) await requireKnown(context, tx, actor, { project })
       throw new LeaseholdError('not_found', `project "${project}" has no backend "${name}"; see "leasehold backend list"`)
     }
-    if (known.deleted_at !== null) return known
+    if (known.deleted_at !== null) return { row: known, request: 'remove-again' }
     const live = await tx.db
       .selectFrom('leases')
       .select('id')
@@ -269,10 +272,10 @@ export const deleteBackend = async (
     const [only, another] = (await list(tx, project)).filter((one) => one.deleted_at === null)
     if (known.is_default === 1 && only && !another && !context.direct) await updateBackend(tx, only, only.config, true)
     await appendEvents(tx, [event(tx, 'backend.deleted', {}, { project, actor: actor.name, targets: [backendTarget(known)] })])
-    return (await findBackend(tx, project, name)) as BackendRow
+    return { row: (await findBackend(tx, project, name)) as BackendRow, request: 'remove' }
   })
-  const drain = await finishDrain(context, actor, row)
+  const drain = await finishDrain(context, actor, row, request)
   if (drain.state === 'removed') return { ...backendView(row), draining: false, warnings: drain.warnings }
-  const warning = `backend "${name}" is draining, because ${drain.why}. Then "${removeBackendCommand(row)}" frees its name at once`
+  const warning = `backend "${name}" is draining, because ${drain.why}. Once nothing is left, "${removeBackendCommand(row)}" frees its name`
   return { ...backendView(row), draining: true, warnings: [warning] }
 }

@@ -14,7 +14,7 @@ import { leasesByIds } from '../../../store/leases.ts'
 import { readObstacles } from '../../../store/obstacles.ts'
 import { unfinishedRemovals } from '../../../store/removals.ts'
 import type { Session, Tx } from '../../../store/store.ts'
-import { whyOutOfReach } from '../../backends/account.ts'
+import { findLostAccount, type LostAccount } from '../../backends/account.ts'
 import { unverifiedOf } from '../../backends/leave.ts'
 import { listAll } from '../../backends/list-all.ts'
 import { missingProvider, isSkipped, type EngineContext } from '../../context.ts'
@@ -24,7 +24,7 @@ import { ownSince } from '../health/problems.ts'
 const listingMs = 20_000
 const mostNamed = 10
 
-export type OldAccount = { state: 'reached'; obstacles: string[] } | { state: 'out-of-reach'; why: string }
+export type OldAccount = { state: 'reached'; obstacles: string[] } | ({ state: 'out-of-reach' } & LostAccount)
 
 const attemptsIn = ({ db }: Session, { project, name, scope }: BackendRow) =>
   db.selectFrom('attempts').where('project', '=', project).where('backend', '=', name).where('scope', '=', scope)
@@ -65,8 +65,8 @@ export const readOldAccount = async (context: EngineContext, backend: BackendRow
   const provider = context.providers.get(backend.provider)
   if (!provider) return { state: 'reached', obstacles: [missingProvider(backend.provider)] }
   if (isSkipped(context, key)) return { state: 'reached', obstacles: ['only another replica can list its account: send the request there'] }
-  const why = await whyOutOfReach(context, key, backend.scope)
-  if (why !== null) return { state: 'out-of-reach', why }
+  const lost = await findLostAccount(context, key, backend.scope)
+  if (lost !== null) return { state: 'out-of-reach', ...lost }
   return { state: 'reached', obstacles: provider.list ? await listedObstacles(context, backend, provider) : [] }
 }
 
