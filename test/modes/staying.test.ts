@@ -94,7 +94,7 @@ withDocker("a detached command's output", () =>
       expect([(await cli('logs runs --follow')).status, (await cli('logs none')).status]).toEqual([125, 4])
       expect(await boxes()).toEqual({ ends: 'stopped', runs: 'stopped', none: 'stopped' })
       await docker('rm', (await json('status ends')).cloudID)
-      expect(await cli('logs ends')).toMatchObject({ status: 1, err: expect.stringContaining('is lost') })
+      expect((await ok('logs ends')).out).toBe('41\n42\n')
     })
 
     it('is replaced from another branch of a shared box only after it was read', async () => {
@@ -102,10 +102,10 @@ withDocker("a detached command's output", () =>
       home(`printf 'reuse: worktree\\n' > .leasehold.yml`)
       await ok('run --detach -- echo main')
       const { id, cloudID } = await json('status .')
-      await expect.poll(() => docker('exec', cloudID, 'cat', `/dev/shm/.leasehold-${id}/status`)).toMatch(/^0 /)
+      await expect.poll(() => docker('exec', cloudID, 'cat', `/.leasehold-guard/tmp/${id}/status`)).toMatch(/^0 /)
       home('git checkout -qb other')
       expect(await cli('run --detach -- echo other')).toMatchObject({ status: 2, err: expect.stringContaining('unread output') })
-      const inBox = (script) => docker('exec', cloudID, 'sh', '-c', `cd /dev/shm/.leasehold-${id} && ${script}`)
+      const inBox = (script) => docker('exec', cloudID, 'sh', '-c', `cd /.leasehold-guard/tmp/${id} && ${script}`)
       await inBox('cp about saved && echo damaged > about')
       expect(await cli('run --detach -- echo other')).toMatchObject({ status: 125, err: expect.stringContaining('cannot be read') })
       await inBox('mv saved about')

@@ -133,7 +133,7 @@ withOwnDocker('a random day in a work tree', () =>
       detach: () => detach('sleep 600'),
       async readLogs() {
         const { box } = await detach('echo 42')
-        await expect.poll(() => docker('exec', box.cloudID, 'cat', `/tmp/.leasehold-${box.id}/status`)).toMatch(/^0 /)
+        await expect.poll(() => docker('exec', box.cloudID, 'cat', `/.leasehold-guard/tmp/${box.id}/status`)).toMatch(/^0 /)
         changeBranch()
         await tidy()
         if (mode === 'direct') await pause(pick([200, 4 * day]))

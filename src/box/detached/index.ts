@@ -1,5 +1,6 @@
 /** Starts, reads and kills a command that runs in a box without a client. A lease has one at a time. */
 import { messageOf } from '../../client/errors.ts'
+import { outputFolder } from '../../lib/docker/output-folder.ts'
 import { hex } from '../../lib/ids.ts'
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import { graceMs, runCommand } from '../command.ts'
@@ -24,10 +25,14 @@ export interface DetachedCommand {
   signal: AbortSignal
 }
 
-/** Outside the working folder, which the command may clean. A process box shares /tmp with the host, so it uses its own folder. */
+/**
+ * The arguments of `locate.sh`. All are outside the working folder, which the command may clean. A process box shares /tmp with the host,
+ * so it uses its own folder. The third is on a Docker box's volume, and empty for other boxes.
+ */
 export const placesOf = ({ access, lease }: Pick<Connection, 'access' | 'lease'>): string[] => {
   const own = isProcessBox(access) ? `${access.folder}/home` : null
-  return [own ?? '/tmp', own ?? '/dev/shm'].map((folder) => `${folder}/.leasehold-${lease.id}`)
+  const places = [own ?? '/tmp', own ?? '/dev/shm'].map((folder) => `${folder}/.leasehold-${lease.id}`)
+  return [...places, access.kind === 'docker' ? `${outputFolder}/${lease.id}` : '']
 }
 
 const throwIfNoProgram = (status: number, why: string): void => {

@@ -1,9 +1,15 @@
 # shellcheck shell=sh
-# Finds the folder of the detached command. $1 and $2 are its two possible places.
+# Finds the folder of the detached command. $1 and $2 are its two possible places. If the box has a volume for it, the folder is $3, and
+# the place has a link to it, for clients up to version 0.6.
 . ../../lib/remote/box-state.sh
-_lh_job=$1
-[ -d "$1" ] || { [ ! -d "$2" ] && [ -w "${1%/*}" ]; } || _lh_job=$2
-shift 2
+_lh_place=$1 _lh_stored=$3
+[ -d "$1" ] || { [ ! -d "$2" ] && [ -w "${1%/*}" ]; } || _lh_place=$2
+shift 3
+_lh_find_job() {
+  _lh_job=$_lh_place
+  [ -d "$_lh_place" ] || [ ! -d "$_lh_stored" ] || _lh_job=$_lh_stored
+}
+_lh_find_job
 _lh_read_boot
 
 # A process id counts only until the box restarts. Version 0.2 wrote no file `init`.

@@ -14,7 +14,7 @@ export const busyStatus = 75
 export const unwritableStatus = 73
 
 /**
- * Arguments: the two places, the line for `about`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
+ * Arguments: the places, the line for `about`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
  * file. A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
  */
 export const startScript = `${locate}
@@ -23,11 +23,18 @@ shift 2
 ${lookUpCommand}
 _lh_input=$(cat; echo .)
 ${turnFunctions}
-_lh_take_turn "$_lh_job-start" || exit ${unwritableStatus}
+_lh_take_turn "$_lh_place-start" || exit ${unwritableStatus}
+_lh_find_job
 [ -s "$_lh_job/status" ] || ! _lh_alive || exit ${busyStatus}
-rm -rf "$_lh_job" && mkdir -m 700 "$_lh_job" && (
+_lh_delete_job() { rm -rf \${_lh_stored:+"$_lh_stored"} "$_lh_place"; }
+_lh_make_job() {
+  _lh_job=$_lh_place
+  [ -n "$_lh_stored" ] && mkdir -p -m 700 "$_lh_stored" 2> /dev/null || { mkdir -m 700 "$_lh_job"; return; }
+  ln -s "$_lh_stored" "$_lh_job" 2> /dev/null || _lh_job=$_lh_stored
+}
+_lh_delete_job && _lh_make_job && (
   cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began && echo "$_lh_about" | cat > about
-) || { rm -rf "$_lh_job"; exit ${unwritableStatus}; }
+) || { _lh_delete_job; exit ${unwritableStatus}; }
 set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$@"
 ! env --default-signal=INT,QUIT true 2> /dev/null || set -- env --default-signal=INT,QUIT "$@"
 [ "$_lh_session" = stay ] || ! command -v setsid > /dev/null || set -- setsid "$@"
@@ -37,7 +44,7 @@ set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$@"
 )" = started ]`
 
 /**
- * Arguments: the two places, a segment, an offset in it or `none`, and how many tenths of a second to wait for news. Prints nothing if there
+ * Arguments: the places, a segment, an offset in it or `none`, and how many tenths of a second to wait for news. Prints nothing if there
  * is no command. Otherwise it prints one line of facts and the rest of that segment, or of the oldest that is left. The state is read
  * first, so that `ended` comes with all the output. A background process may keep the output open, so that is awaited only briefly.
  */
@@ -69,19 +76,19 @@ done
   [ "$offset" = none ] || tail -c "+$((offset + 1))"
 } < "out.$segment"`
 
-/** Arguments: the two places, the command's id, and `take` or `undo`. Prints `first` only once for each command. */
+/** Arguments: the places, the command's id, and `take` or `undo`. Prints `first` only once for each command. */
 export const onceScript = `${locate}
 read -r id _ < "$_lh_job/about" && [ "$id" = "$1" ] || exit 0
 if [ "$2" = undo ]; then rmdir "$_lh_job/reported"; elif mkdir "$_lh_job/reported" 2> /dev/null; then printf first; fi`
 
 /**
- * Arguments: the two places, and the seconds between SIGTERM and SIGKILL. Prints `killed` once the process group is gone. A pid can be
+ * Arguments: the places, and the seconds between SIGTERM and SIGKILL. Prints `killed` once the process group is gone. A pid can be
  * reused, so the process must name the folder, as this script does. SIGKILL also ends the supervisor, so this writes the status instead.
  */
 export const killScript = `${locate}
 _lh_alive || exit 0
 names_folder() {
-  case $({ tr '\\0' ' ' < "/proc/$1/cmdline" || ps -ww -o command= -p "$1"; } 2> /dev/null) in *"$_lh_job"*) return 0 ;; esac
+  case $({ tr '\\0' ' ' < "/proc/$1/cmdline" || ps -ww -o command= -p "$1"; } 2> /dev/null) in *"$_lh_job"* | *"$_lh_place"*) return 0 ;; esac
   return 1
 }
 names_folder "$_lh_pid" || ! names_folder $$ || exit 0

@@ -37,6 +37,8 @@ const readFolder = (folder: string, mayRun: boolean): DetachedResult | null => {
 export const readStoppedDetached = async (lease: LeaseView, access: Access, signal: AbortSignal): Promise<DetachedResult | null> => {
   // An expired box is read like a stopped one, although its guard may not have stopped it yet.
   const mayRun = lease.expired !== undefined && lease.expired.box !== 'stopped'
-  const [place = ''] = placesOf({ access, lease })
-  return withStoppedFolder({ access, signal }, place, (folder) => readFolder(folder, mayRun))
+  const [place = '', , stored] = placesOf({ access, lease })
+  const read = (path: string): Promise<DetachedResult | null> =>
+    withStoppedFolder({ access, signal }, path, (folder) => readFolder(folder, mayRun))
+  return (await read(place)) ?? (stored ? read(stored) : null)
 }

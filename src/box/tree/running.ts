@@ -53,7 +53,7 @@ export const watchPlainCommands = async (context: BoxContext, leaseID: string): 
 
 const orphanScript = `${shellScript('../detached/locate.sh', import.meta.url)}
 ${shellScript('./users.sh', import.meta.url)}
-for other in "$_lh_job"-run.[0-9]*; do
+for other in "$_lh_place"-run.[0-9]*; do
   if group_runs "$other" && ! kill -0 "\${other##*.}" 2> /dev/null; then echo running; fi
 done`
 

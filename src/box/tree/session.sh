@@ -5,8 +5,8 @@ export TZ=UTC0
 for tool in tar stat find xargs head; do command -v $tool > /dev/null || { echo "no $tool" >&2; exit 127; }; done
 
 mark=$1 state=.leasehold-tree
-{ read -r checkout kind without_client client role label && read -r first_place && read -r second_place; } || exit
-set -- "$first_place" "$second_place"
+{ read -r checkout kind without_client client role label && read -r first_place && read -r second_place && read -r stored; } || exit
+set -- "$first_place" "$second_place" "$stored"
 . ../detached/locate.sh
 . ./users.sh
 . ./inodes.sh

@@ -136,7 +136,7 @@ export interface Caller {
   run?: Run | undefined
   /** `partial`: one step of a watch. */
   scope?: 'whole' | 'partial'
-  /** The two possible folders of the lease's detached command. */
+  /** Of the lease's detached command, from `placesOf`. */
   places: readonly string[]
 }
 

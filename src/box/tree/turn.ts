@@ -26,7 +26,7 @@ export interface Pairing extends CheckoutEdits {
   earlierRecord?: string
   /** Whether the client of a run without `--sync-back` still has its lock. */
   isClientAlive: (client: string) => Promise<boolean>
-  /** The two possible folders of the lease's detached command. */
+  /** Of the lease's detached command, from `placesOf`. */
   places: readonly string[]
   /** For suggested commands. */
   slug: string

@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2015,SC2034,SC2154,SC3067
 # Tracks the runs that use the tree. Their folders are outside it, where `git clean` does not reach them.
-run=$_lh_job-run.$$
+run=$_lh_place-run.$$
 
 # $1: a line of /proc/PID/stat, or nothing on a system without it.
 parse_process() {
@@ -59,7 +59,7 @@ end_command() {
 } 2> /dev/null
 
 await_ending_commands() {
-  for other in "$_lh_job"-run.[0-9]*/ending; do wait_while 80 test -O "$other" || rm -f "$other"; done
+  for other in "$_lh_place"-run.[0-9]*/ending; do wait_while 80 test -O "$other" || rm -f "$other"; done
 }
 
 # A run's folder stays for as long as its command runs. Only a client that has seen the command's end leaves its children untracked.
@@ -88,12 +88,13 @@ print_users() {
   latest='' history='' detached=''
   [ ! -f "$state/list" ] || read -r latest history < "$state/history"
   printf '%s\n' "$history"
-  for other in "$_lh_job"-run.[0-9]*; do
+  for other in "$_lh_place"-run.[0-9]*; do
     [ -O "$other" ] && { read -r seen owner about && { read -r lock || lock=''; }; } < "$other/about" || continue
     ! group_runs "$other" || print_command "$owner" "${about%% *}" "$lock" "${other##*.}"
     if ! kill -0 "${other##*.}"; then forget_run "$other"
     elif [ "$owner" != "$checkout" ] && [ "$seen" -gt $(($(date +%s) - 60)) ]; then printf '%s\n' "$about"; fi
   done
+  _lh_find_job
   [ ! -s "$_lh_job/status" ] && _lh_alive || return 0
   [ -f "$_lh_job/checkout" ] || echo "${latest:-$checkout}" > "$_lh_job/checkout"
   read -r owner < "$_lh_job/checkout" || return 0

@@ -1,4 +1,5 @@
 /** The shell scripts of a direct box. The rules in `scripts.ts` apply to these too. */
+import { outputFolder } from '../../lib/docker/output-folder.ts'
 import { guardFiles, guardProbe } from '../../model/direct/guard-files.ts'
 import { firstProcess } from '../cloud/first-process.ts'
 import { guardFolder, providerName } from './words.ts'
@@ -43,6 +44,11 @@ while woken='' && [ -z "$ending" ] && lh_guard ${guardFolder} ${providerName}; d
   esac
 done
 `)
+
+/** Lets a user other than root store detached output on the guard's volume. After a failure, the output goes to /tmp. */
+export const outputFolderScript = `
+[ -d ${outputFolder} ] || mkdir -m 1777 ${outputFolder}
+`
 
 /** Waits for the guard's first report, so that a box is never handed out before it. */
 export const reportedScript = `

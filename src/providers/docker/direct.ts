@@ -32,6 +32,8 @@ const filesOf = async (api: Api, container: string, signal: AbortSignal): Promis
     for await (const { name, text } of tarEntries(answer as AsyncIterable<Buffer>, largestGuardFile)) {
       const plain = name.replace(/^\.?\//, '')
       if (wanted.has(plain)) files.set(plain, text)
+      // A detached command's output follows, which can be large.
+      else if (files.size === wanted.size && plain.includes('/out.')) break
     }
     return files
   } catch {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { runExec } from '../../lib/docker/exec.ts'
 import type { Api } from './api.ts'
-import { reportedScript } from './direct-scripts.ts'
+import { outputFolderScript, reportedScript } from './direct-scripts.ts'
 import { furnishScript } from './scripts.ts'
 
 /** Stores the variables for its commands, and gives their user the volume. @throws if that fails */
@@ -12,7 +12,14 @@ export const furnish = async (
   what: { env: string; folder: string; user: string; awaitsGuard?: boolean },
   signal: AbortSignal,
 ): Promise<void> => {
-  const command = ['/bin/sh', '-c', furnishScript + (what.awaitsGuard ? reportedScript : ''), 'leasehold', what.folder, what.user]
+  const command = [
+    '/bin/sh',
+    '-c',
+    furnishScript + (what.awaitsGuard ? outputFolderScript + reportedScript : ''),
+    'leasehold',
+    what.folder,
+    what.user,
+  ]
   const ran = await runExec(api.client, container, { command, user: '0:0', folder: '/', env: { _lh_env: what.env } }, signal)
   if (ran.status !== 0) throw new Error(`failed to set up the box (status ${ran.status}): ${ran.stderr.trim().slice(0, 300)}`)
 }

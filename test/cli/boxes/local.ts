@@ -34,7 +34,7 @@ export const pairingAt = (root, name = 'record') => ({
   unsaved: unsavedRecord(root),
   checkout: name,
   isClientAlive: async () => false,
-  places: [join(root, 'job'), join(root, 'job')],
+  places: [join(root, 'job'), join(root, 'job'), ''],
   slug: 'box',
   createdMs: Date.now(),
   isUnused: false,
