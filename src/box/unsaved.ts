@@ -31,15 +31,20 @@ const dropEarlierLabel = async (claims: ClaimStore, leaseID: string): Promise<vo
   })
 }
 
+/** Returns a test of whether a copy of `sources` includes a path. */
+export const isCopiedWith = (context: BoxContext, { access }: CopiedBox, sources: readonly string[]): ((path: string) => boolean) => {
+  const remoteFolder = 'folder' in access ? access.folder : ''
+  const absolute = (path: string): string => posix.resolve('/', isProcessBox(access) ? context.folder : remoteFolder, path)
+  return (path) => sources.some((source) => isInDownload(absolute(path), absolute(source)))
+}
+
 /**
  * Never throws, because the copy has succeeded.
  * @param sources the paths or patterns that arrived whole: absolute, or relative to the box's working folder
  */
 export const noteFetched = async (context: BoxContext, box: CopiedBox, sources: readonly string[]): Promise<void> => {
-  const { lease, access } = box
-  const remoteFolder = 'folder' in access ? access.folder : ''
-  const absolute = (path: string): string => posix.resolve('/', isProcessBox(access) ? context.folder : remoteFolder, path)
-  const wasCopied = (path: string): boolean => sources.some((source) => isInDownload(absolute(path), absolute(source)))
+  const { lease } = box
+  const wasCopied = isCopiedWith(context, box, sources)
   try {
     const record = unsavedOf(context, lease)
     const fetched = (await record.abandoned()).filter(({ result }) => leftAfterCopy(result, wasCopied) !== result)

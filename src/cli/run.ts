@@ -16,11 +16,10 @@ import { withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import type { LeaseView } from '../model/wire/index.ts'
-import { endlessText, isUnsaved, leaveRunning, releaseOrKeep, reportSyncBack, type Run } from './leasing/after-run.ts'
+import { endUnusedLease, isUnsaved, leaveRunning, releaseOrKeep, reportSyncBack, type Run } from './leasing/after-run.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { acquireWithProgress } from './leasing/create-lease.ts'
 import { hintAtFirstWord } from './leasing/first-word.ts'
-import { releaseAfterRun } from './leasing/release-after-run.ts'
 import { leaseRequest, withLeaseOptions } from './leasing/request.ts'
 import { readRunOptions, type RunOptions } from './leasing/run-options.ts'
 import { findReused } from './leasing/stop-many.ts'
@@ -198,19 +197,6 @@ const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> =
   if (handle.lease.reuse === undefined && syncedBack.edits === 'saved')
     handle.holder.reporter.info(`the box still exists; delete it with "leasehold stop ${handle.lease.id}"`)
   return exitCodes.ok
-}
-
-/** Releases or keeps the lease of a command that was not run. */
-const endUnusedLease = async (context: Run, error: unknown): Promise<void> => {
-  const { cli, handle, options } = context
-  const isDead = hasCode(error, 'box_dead')
-  const stays = !handle.isOwn || (options.keep && !isDead) || (options.keepOnFailure && hasCode(error, 'install_failed'))
-  if (!stays) return releaseAfterRun(context, { box: isDead ? 'delete' : 'as-leased', wait: 'if-needed', quiet: true })
-  // The labels of a dead box cannot always be written, and the error already says why.
-  await (isDead ? handle.mark('ready').catch(() => {}) : leaveIdle(handle))
-  if (!handle.isOwn) return
-  const next = handle.endsByItself() ? `; release it with "leasehold stop ${handle.lease.id}"` : `. ${endlessText(handle)}`
-  cli.warn(`kept lease ${handle.lease.id}${next}`)
 }
 
 type Prepare = Omit<PrepareOptions, 'signal'>

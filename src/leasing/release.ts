@@ -6,7 +6,6 @@ import { releaseLease, type Released } from '../client/leases.ts'
 import { waitForRemoval, hasFailed } from '../client/removal.ts'
 import { closeShared } from '../lib/remote/shared-ssh.ts'
 import { releaseRefusals } from '../model/direct/claim-file.ts'
-import { listStays, stayFor } from '../model/lease/stay.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isCloud } from '../providers/registry.ts'
 import type { Holder } from './holder.ts'
@@ -81,7 +80,7 @@ const unlessProtected = ({ keeper }: Holder, lease: LeaseView, options: ReleaseO
     const foreign = options.reclaim ? null : keeper.foreignClaim(lease.id)
     if (foreign) throw new ApiError(409, { error: 'claim_refused', message: releaseRefusals.claimed(foreign) })
     const deletes = options.box === 'delete' || (options.box === 'as-leased' && !lease.keep)
-    if (deletes && file && stayFor('stop_named', listStays({ use: await file.use() })) !== null)
+    if (deletes && file && (await file.use()) !== 'none')
       throw new ApiError(409, { error: 'claim_refused', message: releaseRefusals.inUse(lease.id), inUse: true })
     return send()
   })

@@ -1,24 +1,27 @@
 /** The `Box` object. */
 import { posix } from 'node:path'
 import { BoxError } from '../box/errors.ts'
+import { getLease, isGone } from '../box/lease/get.ts'
 import { runScript } from '../box/script.ts'
 import { ensureServices } from '../box/services.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { watchReplacements } from '../box/tree/replacements.ts'
-import { isEditsEntry } from '../box/tree/unsaved-edits.ts'
+import { copyUnsavedAdvice, isEditsEntry } from '../box/tree/unsaved-edits.ts'
 import { openTunnel } from '../box/tunnel/index.ts'
 import { unsavedOf } from '../box/unsaved.ts'
 import { messageOf } from '../client/errors.ts'
 import { type LeaseHandle, leaveIdle } from '../leasing/handle.ts'
 import type { ReleaseOptions } from '../leasing/release.ts'
+import { isCi } from '../leasing/settings/load.ts'
 import { fetchAdvice, unreturnedTexts, unsavedWarning } from '../leasing/unreturned.ts'
 import type { UseOptions } from '../leasing/use.ts'
 import { unlessAborted } from '../lib/deadline.ts'
-import { listStays, stayFor } from '../model/lease/stay.ts'
+import { decideEnd } from '../model/lease/end-of-use.ts'
 import type { Box } from './api.ts'
 import { checkKeys, checkNumber, checkSeconds } from './checks.ts'
 import { exec, spawn } from './commands.ts'
 import { detachedOf } from './detached.ts'
+import { unsavedDownloads } from './downloads.ts'
 import { publicError } from './errors.ts'
 import { filesOf } from './files.ts'
 import type { Use } from './use.ts'
@@ -62,6 +65,20 @@ const describeUnreturned = async ({ handle: { holder, lease }, syncBackFailure }
   return unreturnedTexts(holder, lease, edits)
 }
 
+/** Each text continues "because ...". Empty if the program has left nothing unsaved. */
+const describeUnsaved = async (use: Use): Promise<string[]> => {
+  try {
+    const edits = await describeUnreturned(use)
+    const downloads = unsavedDownloads(use)
+    const texts = edits.length > 0 ? [`it may have unsaved edits. ${edits.join('. ')}`] : []
+    if (downloads.length > 0)
+      texts.push(`it may have results that a download did not save. ${copyUnsavedAdvice(use.handle.lease.id, downloads)}`)
+    return texts
+  } catch (error) {
+    return [`it may have unsaved edits. Its record cannot be read: ${messageOf(error)}`]
+  }
+}
+
 export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box> => {
   const inUse = await handle.use({ ...opening, as: 'session' })
   const { lease } = handle
@@ -75,6 +92,7 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     replacements: watchReplacements(inUse.connection, inUse.ended),
     calls: 0,
     syncBackFailure: 'none',
+    failedDownloads: new Map(),
     call(signal, code, work) {
       use.calls += 1
       return inUse.call(signal, work).catch((error: unknown) => {
@@ -161,13 +179,24 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     },
     async [Symbol.asyncDispose]() {
       if (closed !== null) return
-      if (!handle.isOwn) return box.detach()
-      const unreturned = await describeUnreturned(use).catch((error: unknown) => [`Its record cannot be read: ${messageOf(error)}`])
-      if (stayFor('run_end', listStays({ hasUnreturned: unreturned.length > 0 })) === null) {
+      const { holder, isOwn } = handle
+      const unsaved = isOwn ? await describeUnsaved(use) : []
+      // A transfer also fails when the box has been deleted.
+      const isLost =
+        unsaved.length > 0 && (await getLease(holder.client, lease.id, undefined, AbortSignal.timeout(5000)).then(isGone, () => false))
+      const end = decideEnd({
+        isOwn,
+        box: isLost ? 'lost' : 'usable',
+        command: 'none',
+        results: unsaved.length > 0 ? 'unsaved' : 'saved',
+        keep: 'never',
+        isCi: isCi(holder.environment),
+      })
+      if (end.action === 'release') {
         await release({ ifInUse: 'leave' })
         return
       }
-      use.context.reporter.warn(`lease ${lease.id} was not released, because it may have unsaved edits. ${unreturned.join('. ')}`)
+      for (const why of unsaved) holder.reporter.warn(`lease ${lease.id} was not released, because ${why}`)
       await box.detach()
     },
   }

@@ -1,6 +1,6 @@
 /** Single files, copies and the sync. */
 import { existsSync, statSync } from 'node:fs'
-import { isAbsolute, posix, resolve } from 'node:path'
+import { isAbsolute, resolve } from 'node:path'
 import { gitVariables } from '../box/command.ts'
 import { BoxError, invalidInput } from '../box/errors.ts'
 import { restoreIdleTimeout } from '../box/idle-timeout.ts'
@@ -12,7 +12,6 @@ import { stateFolder } from '../box/tree/box-list.ts'
 import { noteCopied } from '../box/tree/copied.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
 import { syncBack } from '../box/tree/return.ts'
-import { noteFetched } from '../box/unsaved.ts'
 import { prepareTree } from '../leasing/run/prepare.ts'
 import { findYamlFile } from '../leasing/settings/config-file.ts'
 import { readRepoFile } from '../leasing/repo/file.ts'
@@ -21,10 +20,10 @@ import { repositoryRoot } from '../lib/git-root.ts'
 import type { RepoOptions } from '../model/repo/defaults.ts'
 import type { Abortable, Box, SyncOptions } from './api.ts'
 import { checkBytes, checkFlags, checkKeys, checkNumber, checkPath, checkSyncOptions, checkVariables } from './checks.ts'
+import { trackDownload } from './downloads.ts'
 import type { Use } from './use.ts'
 
 const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<Copied>): Promise<Copied> => {
-  checkKeys(options, ['signal'])
   const { connection } = use
   const copied = await use.call(options.signal, 'transfer_failed', (signal) =>
     work({
@@ -122,6 +121,7 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
     )
   },
   async upload(source, folder = '.', options = {}) {
+    checkKeys(options, ['signal'])
     // Not normalized, because a final `/.` stands for a folder's contents.
     const local = isAbsolute(checkPath('the source', source)) ? source : `${process.cwd()}/${source}`
     if (!existsSync(local)) throw new BoxError('file_not_found', `${source}: no such file or folder on this machine`)
@@ -129,9 +129,11 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
   },
   async download(source, folder = '.', options = {}) {
     const local = resolve(checkPath('the folder', folder))
-    if (existsSync(local) && !statSync(local).isDirectory())
-      throw invalidInput(`${local} is not a folder on this machine; name the folder to download into`)
-    const { isWhole } = await copy(use, options, (how) => copyOut(how, checkPath('the source', source), local))
-    if (isWhole !== false) await noteFetched(use.context, use.connection, [isAbsolute(source) ? source : posix.join(use.subfolder, source)])
+    checkKeys(options, ['signal'])
+    await trackDownload(use, checkPath('the source', source), async () => {
+      if (existsSync(local) && !statSync(local).isDirectory())
+        throw invalidInput(`${local} is not a folder on this machine; name the folder to download into`)
+      return await copy(use, options, (how) => copyOut(how, source, local))
+    })
   },
 })

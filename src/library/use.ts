@@ -21,6 +21,8 @@ export interface Use {
   synced?: { folder: string; settings: SyncOptions; record: SyncRecord }
   /** `unrecorded`: the last `syncBack` after a sync threw before it had an entry among the unsaved results, as on a full disk. */
   syncBackFailure: 'none' | 'unrecorded'
+  /** By path in the box. `unrecorded`: it has no entry among the unsaved results. */
+  failedDownloads: Map<string, 'recorded' | 'unrecorded'>
   replacements: Replacements
   /** How many of the caller's calls have started, the current one included. */
   calls: number

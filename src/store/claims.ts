@@ -60,7 +60,7 @@ export interface ClaimStore {
   /** Of every checkout, including those of runs that are under way. Takes no lock. Throws if they cannot be read. */
   unsavedResults(leaseID: string): UnsavedResult[]
   /** The recorded results that may exist only in the box. Takes no lock. Throws if they cannot be read. */
-  resultFacts(leaseID: string): Required<Pick<StayFacts, 'unsavedAt' | 'detached'>>
+  resultFacts(leaseID: string): Pick<StayFacts, 'unsavedAt' | 'detached'>
   /** Reads without a lock. */
   read(leaseID: string): ClaimRead
   /** Takes no lock and creates nothing. A bad file does not hide the others. */

@@ -100,6 +100,27 @@ const anywhere = {
 }
 
 const onDockerOnly = {
+  async 'await using leaves the only copy of a failed download'({ options, json, home, follow, root }) {
+    const warnings = []
+    const useBox = async (work) => {
+      const box = await openBox({ ...options, onWarning: (warning) => warnings.push(String(warning)) })
+      await box.exec(['sh', '-ec', 'mkdir out; echo rows > out/result'])
+      await work(box)
+      await box[Symbol.asyncDispose]()
+      return (await json('status', box.id)).state
+    }
+    const fail = (box) => expect(box.download('out/result', 'code/below')).rejects.toMatchObject({ code: 'transfer_failed' })
+    const retry = async (box) => {
+      await expect(box.download('missing')).rejects.toMatchObject({ code: 'file_not_found' })
+      await fail(box)
+      await box.download('out', root)
+    }
+    expect([await useBox(retry), warnings]).toEqual(['released', []])
+    expect(await useBox(fail)).toBe('active')
+    expect((await follow({ err: warnings.at(-1) })).status).toBe(0)
+    expect(home(`find ${/ ([^ ]+)"$/.exec(warnings.at(-1))[1]} -name result -exec cat {} +`)).toBe('rows\n')
+    expect(await useBox((box) => fail(box).then(() => box.release()))).toBe('released')
+  },
   async 'await using leaves a box whose syncBack failed, and release() warns of its edits'({ options, write, json }) {
     write({ '.leasehold.yml': 'syncLimit: 1KB' })
     const warnings = []

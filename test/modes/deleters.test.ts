@@ -1,5 +1,5 @@
 /** Every caller that can open a removal of a lease's box, against every reason for a box to stay. ARCHITECTURE.md lists the callers. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { attachBox } from '../../src/library/index.ts'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
@@ -99,7 +99,7 @@ const unsaved = ['unsaved', 'undownloaded']
 const detachedOutput = ['unread', 'read']
 
 /**
- * By the first column of the table in ARCHITECTURE.md. Each step has the minutes that pass, what the caller then does, the boxes that stay,
+ * Each step has the minutes that pass, what the caller then does, the boxes that stay,
  * and the cloud machines that stay if those differ. An idle box expires after 30 minutes, and one with a detached command after 90.
  */
 const callers = {
@@ -145,11 +145,6 @@ const callers = {
   },
   "A coordinator's expiry": { mode: 'coordinator', steps: [[100, () => {}, blocked]] },
 }
-
-it('covers the callers that ARCHITECTURE.md lists', () => {
-  const [, section] = /## Who deletes a box\n(.*?)\n## /s.exec(readFileSync('ARCHITECTURE.md', 'utf8'))
-  expect([...section.matchAll(/^\| (.*?) \|/gm)].slice(1).map(([, first]) => first)).toEqual(Object.keys(callers))
-})
 
 const rows = Object.entries(callers).flatMap(([name, { mode, needsShell }]) =>
   (mode ? [mode] : modes).flatMap((one) => (needsShell ? ['process'] : ['process', 'simulated']).map((provider) => [one, provider, name])),

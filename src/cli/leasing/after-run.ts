@@ -12,9 +12,11 @@ import { formatDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
 import { waitsOf } from '../../model/direct/auto-cleanup.ts'
-import { listStays, stayFor, staysUntil } from '../../model/lease/stay.ts'
+import { decideEnd, type EndFacts, type EndOfUse } from '../../model/lease/end-of-use.ts'
+import { staysUntil } from '../../model/lease/stay.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
 import { isCloud } from '../../providers/registry.ts'
+import { gatherStays } from '../../store/stays.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { CliError, exitCodes, messageOf } from '../support/errors.ts'
 import type { Interrupts } from '../support/interrupts.ts'
@@ -72,34 +74,62 @@ export const leaveRunning = async (context: Run, result: RunResult): Promise<num
   return exitCodes.ok
 }
 
-/** Releases a lease of this run's own, but only if nothing can be lost with its box. */
+const decideForRun = ({ cli, handle, options }: Run, facts: Pick<EndFacts, 'box' | 'command' | 'results'>): EndOfUse => {
+  const unlessKept = options.keepOnFailure ? 'on-failure' : 'never'
+  return decideEnd({ ...facts, isOwn: handle.isOwn, keep: options.keep ? 'always' : unlessKept, isCi: isCi(cli.io.environment) })
+}
+
+const boxAfter = (handle: LeaseHandle, result: RunResult): EndFacts['box'] => {
+  if (isGone(result.lease)) return 'lost'
+  if (wasStoppedAtTtl(handle, result)) return 'stopped'
+  return usability(handle) === 'retained' ? 'retained' : 'usable'
+}
+
+const commandOutcome = ({ state, status, endedBy }: RunResult): EndFacts['command'] => {
+  if (endedBy === 'interrupt') return 'interrupted'
+  if (state === 'unknown') return 'unknown'
+  return status !== 0 || endedBy === 'timeout' ? 'failed' : 'succeeded'
+}
+
+/** Releases or leaves the lease of a command that was not run. A failed install counts as a failed command. */
+export const endUnusedLease = async (context: Run, error: unknown): Promise<void> => {
+  const { cli, handle } = context
+  const isDead = hasCode(error, 'box_dead')
+  const command = hasCode(error, 'install_failed') ? 'failed' : 'none'
+  const end = decideForRun(context, { box: isDead ? 'lost' : 'usable', command, results: 'saved' })
+  if (end.action === 'release') return releaseAfterRun(context, { box: isDead ? 'delete' : 'as-leased', wait: 'if-needed', quiet: true })
+  // The labels of a dead box cannot always be written, and the error already says why.
+  if (end.reason === 'lost') return handle.mark('ready').catch(() => {})
+  await leaveIdle(handle)
+  if (end.reason === 'shared') return
+  const next = handle.endsByItself() ? `; release it with "leasehold stop ${handle.lease.id}"` : `. ${endlessText(handle)}`
+  cli.warn(`kept lease ${handle.lease.id}${next}`)
+}
+
+/** Releases the lease after its command, or says why the box stays. */
 export const releaseOrKeep = async (context: Run, result: RunResult): Promise<void> => {
   const { cli, handle, options } = context
-  const { lease, isOwn } = handle
-  const info = (text: string): void => handle.holder.reporter.info(text)
-  const name = lease.slug
-  const release = (): Promise<void> =>
-    releaseAfterRun(context, { box: 'as-leased', wait: options.wait === false ? 'never' : 'always', quiet: options.quiet === true })
-  const hasLeaseEnded = hasCode(result.failure, 'lease_ended')
-  const wasInterrupted = result.endedBy === 'interrupt'
-  const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
-  if (wasStoppedAtTtl(handle, result)) {
-    // A CI runner gets no later command that would clean up.
-    const isWanted = !isOwn || isUnsaved(result) || (options.keepOnFailure && hasFailed)
-    return isCi(cli.io.environment) && !isWanted ? release() : leaveStopped(context, result)
-  }
-  const unfinished = isUnsaved(result) || (result.state === 'unknown' && !wasInterrupted)
-  if (isGone(result.lease)) return isOwn ? release() : undefined
-  if (hasLeaseEnded && !isOwn) return unfinished ? reportUnsaved(context) : undefined
-  if (usability(handle) === 'retained') return info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
-  const isKept = options.keep || (options.keepOnFailure && hasFailed)
-  if (isOwn && stayFor('run_end', listStays({ isKept, hasUnreturned: unfinished })) === null) return release()
+  const { lease, holder } = handle
+  const results = isUnsaved(result) ? 'unsaved' : 'saved'
+  const end = decideForRun(context, { box: boxAfter(handle, result), command: commandOutcome(result), results })
+  if (end.action === 'release')
+    return releaseAfterRun(context, { box: 'as-leased', wait: options.wait === false ? 'never' : 'always', quiet: options.quiet === true })
+  const { reason } = end
+  if (reason === 'lost') return
+  if (reason === 'stopped') return leaveStopped(context, result)
+  const mayHaveResults = reason === 'unsaved' || reason === 'running'
+  // The command's error has already reported the end of the lease.
+  if (hasCode(result.failure, 'lease_ended') && !handle.isOwn) return mayHaveResults ? reportUnsaved(context) : undefined
+  if (reason === 'retained')
+    return holder.reporter.info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
   if (!hasCode(result.failure, 'box_dead')) await leaveIdle(handle)
-  if (unfinished) reportUnsaved(context)
+  if (mayHaveResults) await reportUnsaved(context)
   if (handle.isUnrenewed)
-    cli.warn(`lease ${lease.id} could not be renewed, and was due to expire at ${lease.expiresAt}; check with "leasehold status ${name}"`)
-  else if (!isOwn && !unfinished) reportShared(handle)
-  else if (options.keep && !unfinished) info(keptText(handle, name))
+    cli.warn(
+      `lease ${lease.id} could not be renewed, and was due to expire at ${lease.expiresAt}; check with "leasehold status ${lease.slug}"`,
+    )
+  else if (reason === 'shared') reportShared(handle)
+  else if (reason === 'kept') holder.reporter.info(keptText(handle, lease.slug))
   else cli.say(notReleasedText(context, result))
 }
 
@@ -112,7 +142,7 @@ const reportShared = ({ holder, lease, origin }: LeaseHandle): void => {
 
 /** Without a coordinator, the TTL only stops a box that keeps its files. */
 const wasStoppedAtTtl = (handle: LeaseHandle, { lease, failure }: RunResult): boolean => {
-  if (handle.collector !== 'cleanup' || !keepsFiles(lease) || lease.keep || lease.state !== 'active' || isGone(lease)) return false
+  if (handle.collector !== 'cleanup' || !keepsFiles(lease) || lease.keep || lease.state !== 'active') return false
   return hasCode(failure, 'lease_ended') || handle.endsAt() <= Date.now()
 }
 
@@ -129,13 +159,14 @@ const leaveStopped = async ({ cli, handle }: Run, { syncedBack }: RunResult): Pr
 }
 
 /** Says how long the box has the run's unsaved results. Never throws, so that the command's status is kept. */
-const reportUnsaved = ({ cli, handle }: Run): void => {
+const reportUnsaved = async ({ cli, handle }: Run): Promise<void> => {
   const { holder, lease } = handle
   if (!handle.endsByItself() || lease.state !== 'active') return
   try {
     const read = holder.claims.read(lease.id)
     const waits = read.kind === 'claim' ? waitsOf(read.claim, { expiredAt: 0, wakes: false, graceMs: 0 }) : undefined
-    const until = staysUntil('cleanup', listStays({ ...holder.claims.resultFacts(lease.id), waits }))
+    const stays = await gatherStays(holder.claims, 'cleanup', { leaseID: lease.id, isKept: false, waits, readUse: () => 'none' })
+    const until = staysUntil('cleanup', stays)
     if (until > Date.now()) cli.say(`cleanup spares the files of ${lease.id} until ${iso(until)}, unless you fetch its results first`)
     else if (waits === undefined)
       cli.warn(`the unsaved results do not delay the deletion of ${lease.id}: fetch them before ${lease.expiresAt}, or they are lost`)
@@ -148,7 +179,7 @@ const keptText = (handle: LeaseHandle, name: string): string =>
   `kept ${handle.lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${handle.lease.id}"; ` +
   (handle.endsByItself() ? `without a heartbeat it expires at ${handle.lease.expiresAt}` : 'it is not deleted automatically')
 
-export const endlessText = ({ lease }: LeaseHandle): string =>
+const endlessText = ({ lease }: LeaseHandle): string =>
   `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${lease.id}"`
 
 /** The command that copies paths, relative to where the run started, out of its box. */

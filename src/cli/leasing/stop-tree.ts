@@ -4,17 +4,18 @@ import { readDetached } from '../../box/detached/index.ts'
 import { isUnreadOnOtherBranch } from '../../box/detached/record.ts'
 import { hasCode } from '../../box/errors.ts'
 import { isGone } from '../../box/lease/get.ts'
-import { copyUnsavedAdvice, isEditsEntry } from '../../box/tree/unsaved-edits.ts'
+import { copyUnsavedAdvice } from '../../box/tree/unsaved-edits.ts'
 import { unsavedOf } from '../../box/unsaved.ts'
 import type { Holder } from '../../leasing/holder.ts'
 import { isCi } from '../../leasing/settings/load.ts'
 import { hasStopped } from '../../leasing/stopped.ts'
 import { unreturnedTexts, warnOfEdits } from '../../leasing/unreturned.ts'
 import { namedLease, treeLeases, withTreeName } from '../../leasing/work-tree.ts'
-import { listStays, type Stay, stayFor, stayReasons } from '../../model/lease/stay.ts'
+import { reasonsFor, type StayReason, stayReasons } from '../../model/lease/stay.ts'
 import { thisTree } from '../../model/lease/tree-name.ts'
-import { pathsToDownload } from '../../model/repo/unsaved.ts'
+import { awaitsFetch, pathsToDownload } from '../../model/repo/unsaved.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
+import { gatherStays } from '../../store/stays.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { CliError, exitCodes, messageOf, usageError } from '../support/errors.ts'
@@ -39,27 +40,32 @@ const detachedInBox = async (holder: Holder, lease: LeaseView): Promise<'none' |
   }
 }
 
-/** The box is entered only if the records give no reason. */
-const stayOfOther = async (holder: Holder, lease: LeaseView): Promise<Stay | null> => {
-  const use = (await holder.keeper.locked(lease.id, async (file) => file?.use())) ?? 'none'
-  const recorded = stayFor('stop_tree', listStays({ ...holder.claims.resultFacts(lease.id), isKept: lease.keep, use }))
-  return recorded ?? stayFor('stop_tree', listStays({ detached: await detachedInBox(holder, lease) }))
+const reasonsToLeave = async (holder: Holder, lease: LeaseView, deleter: 'stop_named' | 'stop_tree'): Promise<StayReason[]> => {
+  const stays = await gatherStays(holder.claims, deleter, {
+    leaseID: lease.id,
+    isKept: lease.keep,
+    waits: undefined,
+    readUse: () => holder.keeper.locked(lease.id, async (file) => file?.use() ?? 'none'),
+    caller: {
+      isCi: isCi(holder.environment),
+      isUnreadOnOtherBranch: () => isUnreadOnOtherBranch(holder, lease),
+      readDetachedInBox: () => detachedInBox(holder, lease),
+    },
+  })
+  return reasonsFor(deleter, stays)
 }
 
-/** A box that all branches share also belongs to the branch that started its detached command. */
-const stayOfCurrent = async (holder: Holder, lease: LeaseView): Promise<Stay | null> =>
-  stayFor('stop_tree', listStays({ detached: (await isUnreadOnOtherBranch(holder, lease)) ? 'unread' : 'none' }))
-
-/** A run that is under way is left to the release, which refuses a box that is in use. In CI, no one comes back for a download. */
+/** A run that is under way is left to the release, which refuses a box that is in use. */
 export const requireResultsSaved = async (holder: Holder, lease: LeaseView): Promise<void> => {
+  if (!(await reasonsToLeave(holder, lease, 'stop_named')).includes('awaiting_fetch')) return
   const abandoned = await unsavedOf(holder, lease).abandoned()
-  const edits = abandoned.filter(isEditsEntry).map(({ result }) => result)
-  const downloads = isCi(holder.environment) ? [] : [...new Set(abandoned.flatMap(({ result }) => pathsToDownload(result)))]
+  const results = abandoned.map(({ result }) => result).filter((result) => awaitsFetch(result, { isCi: isCi(holder.environment) }))
+  const edits = results.filter((result) => result.kind === 'edits')
+  const downloads = [...new Set(results.flatMap(pathsToDownload))]
   const problems = unreturnedTexts(holder, lease, edits)
   if (downloads.length > 0)
     problems.push(`${lease.id} may have results that a download did not save. ${copyUnsavedAdvice(lease.id, downloads)}`)
-  if (stayFor('stop_named', listStays({ hasUnreturned: problems.length > 0 })) !== null)
-    throw usageError(`nothing was stopped: ${problems.join('. ')}. Afterwards, or to discard them, run "leasehold stop ${lease.id}"`)
+  throw usageError(`nothing was stopped: ${problems.join('. ')}. Afterwards, or to discard them, run "leasehold stop ${lease.id}"`)
 }
 
 /** The box that has the work tree's name now, and those of its others that have no reason to stay. */
@@ -75,14 +81,16 @@ export const treeLeasesToStop = async (cli: Cli, flags: Flags, holder: Holder): 
   if (current && !flags['retain']) await requireResultsSaved(holder, current)
   const ids: string[] = []
   for (const lease of leases) {
-    const stay = await (lease === current ? stayOfCurrent : stayOfOther)(holder, lease)
-    if (stay === null) {
+    const reasons = await reasonsToLeave(holder, lease, lease === current ? 'stop_named' : 'stop_tree')
+    // A retained box keeps its results.
+    const reason = reasons.find((one) => one !== 'awaiting_fetch' || !flags['retain'])
+    if (reason === undefined) {
       ids.push(lease.id)
       continue
     }
     await warnOfEdits(holder, lease.id)
-    const read = stay.reason === 'detached' ? `"leasehold logs ${lease.id}" shows its output, and ` : ''
-    cli.warn(`skipped ${lease.slug}, which ${stayReasons[stay.reason]}; ${read}"leasehold stop ${lease.id}" deletes it`)
+    const read = reason === 'detached' || reason === 'other_branch' ? `"leasehold logs ${lease.id}" shows its output, and ` : ''
+    cli.warn(`skipped ${lease.slug}, which ${stayReasons[reason]}; ${read}"leasehold stop ${lease.id}" deletes it`)
   }
   return ids
 }

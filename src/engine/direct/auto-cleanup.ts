@@ -15,7 +15,7 @@ import type { ExpiredBoxes } from '../../model/direct/overdue.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
-import { listStays, stayFor } from '../../model/lease/stay.ts'
+import { stayFor } from '../../model/lease/stay.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import type { LeaseRow } from '../../store/leases.ts'
@@ -55,7 +55,7 @@ const expiredLeases = async (runtime: DirectRuntime, graceMs: number, now: numbe
     try {
       expired.push({ lease, ...(await dueFactsOf(runtime, record, graceMs)) })
     } catch {
-      expired.push({ lease, ...recorded, stays: listStays({ isKept: isKeptOnRecord(leaseFacts(lease)) }), isUnreadable: true })
+      if (recorded.isBeingDeleted || !isKeptOnRecord(leaseFacts(lease))) expired.push({ lease, ...recorded, stays: [], isUnreadable: true })
     }
   }
   return expired

@@ -4,11 +4,12 @@ import type { Claim } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { isWakeable } from '../../model/direct/wake.ts'
 import { isLive } from '../../model/lease/index.ts'
-import { listStays, type Use } from '../../model/lease/stay.ts'
+import type { Use } from '../../model/lease/stay.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import { listHolds } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
+import { gatherStays } from '../../store/stays.ts'
 import { leaseFacts } from '../facts.ts'
 import { holdTargetOf } from '../keeping/deadline.ts'
 import { loadRecord } from './record.ts'
@@ -60,10 +61,10 @@ export const dueFactsOf = async (runtime: DirectRuntime, record: DueRecord, grac
   const { claim, lease, use = 'none' } = record
   const recorded = recordedFacts(record)
   const waits = waitsOf(claim, { expiredAt: recorded.expiredAt, wakes: isWakeable(lease), graceMs })
-  const stays = listStays({
-    ...runtime.claims.resultFacts(lease.id),
+  const stays = await gatherStays(runtime.claims, 'automatic', {
+    leaseID: lease.id,
     isKept: isKeptOnRecord(leaseFacts(lease)),
-    use,
+    readUse: () => use,
     waits: waits && { ...waits, holdEndsAt: await holdEndOf(runtime, claim) },
   })
   return { ...recorded, stays }

@@ -5,7 +5,6 @@ import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { movingLabels } from '../../model/direct/labels.ts'
 import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { listStays, stayFor } from '../../model/lease/stay.ts'
 import type { DirectEvidence } from '../../model/removal/evidence.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { LockedClaim } from '../../store/claims.ts'
@@ -120,8 +119,8 @@ export const releaseDirect = (
     const claim = await claimedHere(runtime, file, requireClaim(file, record), input.reclaim === true ? 'reclaim' : 'use')
     const remove = input.delete ?? !(await isKept(runtime, record))
     const { ifInUse = input.delete ? 'release' : 'leave' } = input
-    const stay = stayFor(ifInUse === 'leave' ? 'stop_named' : 'stop', listStays({ use: await file.use() }))
-    if (stay !== null && remove && record.instance.state === 'busy')
+    const use = await file.use()
+    if (use !== 'none' && ifInUse === 'leave' && remove && record.instance.state === 'busy')
       throw new LeaseholdError('claim_refused', releaseRefusals.inUse(leaseID), { inUse: true })
     if (remove) await reorder(runtime, record)
     else if (!isReady(claim))

@@ -10,7 +10,7 @@ import { readySinceCreation } from '../../model/direct/touch.ts'
 import { isWakeable } from '../../model/direct/wake.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { labelTime } from '../../model/labels/index.ts'
-import { listStays, staysUntil } from '../../model/lease/stay.ts'
+import { waitEnd } from '../../model/lease/stay.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { ClaimStore, LockedClaim } from '../../store/claims.ts'
 import type { LeaseRow } from '../../store/leases.ts'
@@ -56,7 +56,7 @@ const waitLabel = (claims: ClaimStore, lease: LeaseRow): Record<string, string> 
   const read = claims.read(lease.id)
   if (lease.provider !== 'docker' || read.kind !== 'claim') return {}
   const waits = waitsOf(read.claim, { expiredAt: 0, wakes: isWakeable(lease), graceMs: 0 })
-  return waits ? { [waitKey]: labelTime(staysUntil('automatic', listStays({ waits }))) } : {}
+  return waits ? { [waitKey]: labelTime(waitEnd(waits)) } : {}
 }
 
 const asDirect =

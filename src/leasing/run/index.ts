@@ -10,7 +10,7 @@ import type { BoxUse, Refused } from '../use.ts'
 import { attach } from './attach.ts'
 import type { PrepareOptions, RunOptions } from './options.ts'
 import { prepare, prepareAttached } from './prepare.ts'
-import { release, type RunResult } from './release.ts'
+import { finish, type RunResult } from './finish.ts'
 import { returnEdits, returnResults, type SyncedBack } from './return.ts'
 import { start } from './start.ts'
 import { supervise } from './supervise.ts'
@@ -36,7 +36,7 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     try {
       const supervised = await supervise(handle, use, started, options)
       const returned = await returnResults(handle, use.connection, started, supervised.end, options)
-      return await release(handle, started, supervised, returned, options)
+      return await finish(handle, started, supervised, returned, options)
     } finally {
       started.close()
     }

@@ -4,7 +4,7 @@ import { wasInCascade } from '../keeping/launch.ts'
 import type { ReadMember } from '../keeping/member.ts'
 import { findSigns } from '../keeping/rule.ts'
 import { signsWith, signText, type SignCode } from '../keeping/signs.ts'
-import { listStays, type Stay, stayFor, stayReasons } from '../lease/stay.ts'
+import { type Stay, stayReasons } from '../lease/stay.ts'
 import { isReady, type Claim } from './claim-file.ts'
 import { whyNotLabelled } from './claim.ts'
 import { decideExpiry } from './expiry.ts'
@@ -92,7 +92,8 @@ const labelledStay = (labels: Readonly<Record<string, string>>, nowMs: number): 
   const { state = '', expires_at: expiry, [waitKey]: seconds } = labels
   if (seconds === undefined) return null
   const expiredAt = Number(expiry) * 1000 + graceMsOf(state === 'expired' ? 'running' : state)
-  return stayFor('automatic', listStays({ waits: { expiredAt, waitMs: Number(seconds) * 1000 } }), nowMs)
+  const until = expiredAt + Number(seconds) * 1000
+  return until > nowMs ? { reason: 'waiting', until } : null
 }
 
 /** Continues "The box ...". */
@@ -166,7 +167,7 @@ const verdictOfStay = (stay: Stay, { leaseID }: Claim): CleanupVerdict => {
   if (stay.reason === 'kept') return verdictOf('keep')
   if (stay.reason === 'in_use') return verdictOf('busy', 'a "leasehold run" on this machine is still running a command in it')
   if (stay.reason === 'open') return verdictOf('busy', 'a program on this machine has it open')
-  if (stay.reason === 'unsaved' || stay.reason === 'unreturned') return verdictOf('unsaved', stop)
+  if (stay.reason === 'unsaved_results') return verdictOf('unsaved', stop)
   return { ...verdictOf('waiting'), why: `it has expired, but ${waitText(stay)}; ${stop}` }
 }
 

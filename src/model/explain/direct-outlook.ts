@@ -68,7 +68,7 @@ const guardNotes = ({ sight, keepsFiles }: DirectFacts): string[] => {
 
 const detachedNote = 'It has the output of a detached command, so automatic cleanup leaves it for a week after its expiry.'
 const reasonNotes: Partial<Record<Stay['reason'], string>> = {
-  unsaved: 'A run did not finish saving its results, so its files stay for a week.',
+  unsaved_results: 'A run did not finish saving its results, so its files stay for a week.',
   detached: detachedNote,
   output: detachedNote,
 }

@@ -1,5 +1,5 @@
 /**
- * Why a box stays, and until when. `listStays` gives the reasons, and `deleters` says which of them each deleter ignores. Holds, freezes
+ * Why a box stays, and until when. `listStays` gives the reasons, and `deleters` says which of them each deleter obeys. Holds, freezes
  * and keep labels are not among them, because every removal checks those.
  */
 
@@ -8,9 +8,10 @@ export const stayReasons = {
   kept: 'is kept',
   in_use: 'is in use',
   open: 'is open in a program',
-  unreturned: 'may have results that were not saved',
-  unsaved: 'may have results that were not saved',
+  awaiting_fetch: 'has results that an ended run left to be fetched',
+  unsaved_results: 'may have results that were not saved',
   detached: 'has a detached command that is running or unread',
+  other_branch: 'has a detached command that is running or unread',
   unchecked: 'could not be checked for a detached command',
   output: 'has the output of a detached command',
   waiting: 'is waiting after its expiry',
@@ -36,17 +37,18 @@ export interface Waits {
   holdEndsAt?: number
 }
 
-/** A fact that is missing gives no reason. */
 export interface StayFacts {
-  isKept?: boolean | undefined
-  use?: Use
+  isKept: boolean
+  use: Use
   /** `unread`: its end was not shown yet. `unchecked`: the box did not answer. */
-  detached?: 'none' | 'unread' | 'read' | 'unchecked'
-  /** The caller itself was to bring results home, and they may exist only in the box. */
-  hasUnreturned?: boolean
-  /** When each unsaved result was last tried, in ms. */
-  unsavedAt?: readonly number[]
-  waits?: Waits | undefined
+  detached: 'none' | 'unread' | 'read' | 'unchecked'
+  /** All branches share the box, and another than the caller's started its unread command. */
+  isUnreadOnOtherBranch: boolean
+  /** When each unsaved result was last tried, in ms. Includes the results of running commands, and paths that the box did not have. */
+  unsavedAt: readonly number[]
+  /** One of the unsaved results is of a run that has ended, and `awaitsFetch`. */
+  isAwaitingFetch: boolean
+  waits: Waits | undefined
 }
 
 export interface Stay {
@@ -55,54 +57,50 @@ export interface Stay {
   until: number
 }
 
-const waitEnd = ({ expiredAt, waitMs, wakeMs = 0, replacedAt = -Infinity, holdEndsAt = -Infinity }: Waits): number =>
+export const waitEnd = ({ expiredAt, waitMs, wakeMs = 0, replacedAt = -Infinity, holdEndsAt = -Infinity }: Waits): number =>
   Math.max(expiredAt + wakeMs, expiredAt + waitMs, replacedAt + waitMs, holdEndsAt + weekMs)
 
 const detachedReasons = { unread: 'detached', unchecked: 'unchecked', read: 'output' } as const
 
 /** Includes the reasons that have ended. */
-export const listStays = ({ isKept, use = 'none', detached = 'none', hasUnreturned, unsavedAt = [], waits }: StayFacts): Stay[] => {
+export const listStays = ({ isKept, use, detached, isUnreadOnOtherBranch, unsavedAt, isAwaitingFetch, waits }: StayFacts): Stay[] => {
   const stays: Stay[] = []
   if (isKept) stays.push({ reason: 'kept', until: Infinity })
   if (use !== 'none') stays.push({ reason: use === 'command' ? 'in_use' : 'open', until: Infinity })
-  if (hasUnreturned) stays.push({ reason: 'unreturned', until: Infinity })
-  if (unsavedAt.length > 0) stays.push({ reason: 'unsaved', until: waits ? Math.max(...unsavedAt) + weekMs : -Infinity })
+  if (isAwaitingFetch) stays.push({ reason: 'awaiting_fetch', until: Infinity })
+  if (isUnreadOnOtherBranch) stays.push({ reason: 'other_branch', until: Infinity })
+  if (unsavedAt.length > 0) stays.push({ reason: 'unsaved_results', until: waits ? Math.max(...unsavedAt) + weekMs : -Infinity })
   if (detached !== 'none') stays.push({ reason: detachedReasons[detached], until: waits ? waits.expiredAt + weekMs : -Infinity })
   if (waits) stays.push({ reason: 'waiting', until: waitEnd(waits) })
   return stays
 }
 
-interface DeleterRule {
-  ignores: readonly StayReason[]
-  /** `never`: it obeys a reason also after its end, because the user is there to decide. */
-  reasonsEnd: 'on-time' | 'never'
-}
-
-/** The end of a lease on a coordinator, and of a cloud machine at its TTL, follows the lease's own rules instead. */
+/**
+ * The reasons that stop each deleter. `stop ID` and `release()` obey none, and `decideEnd` decides for the end of a run or a program.
+ * The end of a lease on a coordinator, and of a cloud machine at its TTL, follows the lease's own rules.
+ */
 const deleters = {
-  /** `stop ID`, `stop --mine` and the library's `release()`. */
-  stop: { ignores: Object.keys(stayReasons) as StayReason[], reasonsEnd: 'never' },
-  /** `stop --reuse`, for the box that has the name. */
-  stop_named: { ignores: ['kept', 'unsaved', 'detached', 'unchecked', 'output', 'waiting'], reasonsEnd: 'never' },
-  /** `stop --reuse .`, for the work tree's other boxes, and for another branch's command in a box that all branches share. */
-  stop_tree: { ignores: ['output', 'waiting'], reasonsEnd: 'never' },
-  /** The end of a run or a program, for a box that it created for itself. */
-  run_end: { ignores: ['unsaved', 'detached', 'unchecked', 'output', 'waiting'], reasonsEnd: 'never' },
+  /** `stop --reuse`, for the box that has the name. Its release refuses a box that is in use, under the claim's lock. */
+  stop_named: ['awaiting_fetch', 'other_branch'],
+  /** `stop --reuse .`, for the work tree's other boxes. */
+  stop_tree: ['kept', 'in_use', 'open', 'unsaved_results', 'detached', 'unchecked'],
   /** A typed `cleanup`, unless the user has declined its question. */
-  cleanup: { ignores: ['detached', 'unchecked', 'output', 'waiting'], reasonsEnd: 'on-time' },
-  /** Automatic cleanup and `cleanup --adopt-expired`. A box that they may delete is overdue. */
-  automatic: { ignores: [], reasonsEnd: 'on-time' },
-} as const satisfies Record<string, DeleterRule>
+  cleanup: ['kept', 'in_use', 'open', 'unsaved_results'],
+  /** Automatic cleanup. A box that it may delete is overdue. */
+  automatic: ['kept', 'in_use', 'open', 'unsaved_results', 'detached', 'output', 'waiting'],
+} satisfies Record<string, StayReason[]>
 export type Deleter = keyof typeof deleters
 
-/** The reason that stops this deleter for the longest time after `nowMs`; null if there is none. */
+export const obeys = (deleter: Deleter, reason: StayReason): boolean => deleters[deleter].some((one) => one === reason)
+
+/** The reasons that stop a `stop --reuse`. They count also after their end, because the user is there to decide. */
+export const reasonsFor = (deleter: Deleter, stays: readonly Stay[]): StayReason[] =>
+  stays.map(({ reason }) => reason).filter((reason) => obeys(deleter, reason))
+
+/** The reason that stops a cleanup for the longest time after `nowMs`; null if there is none. */
 export const stayFor = (deleter: Deleter, stays: readonly Stay[], nowMs = -Infinity): Stay | null => {
-  const { ignores, reasonsEnd }: DeleterRule = deleters[deleter]
   let longest: Stay | null = null
-  for (const stay of stays.filter(({ reason }) => !ignores.includes(reason))) {
-    const until = reasonsEnd === 'never' ? Infinity : stay.until
-    if (until > (longest?.until ?? nowMs)) longest = { reason: stay.reason, until }
-  }
+  for (const stay of stays) if (obeys(deleter, stay.reason) && stay.until > (longest?.until ?? nowMs)) longest = stay
   return longest
 }
 

@@ -54,6 +54,10 @@ export const unsavedPaths = (result: Unsaved): string[] => (result.kind === 'unk
 export const pathsToDownload = (result: Unsaved): string[] =>
   result.kind === 'download' ? result.paths.filter((path) => !result.absent?.includes(path)) : []
 
+/** Whether the user is expected to fetch this result of an ended run. In CI, no one comes back for a download. */
+export const awaitsFetch = (result: Unsaved, { isCi }: { isCi: boolean }): boolean =>
+  result.kind === 'edits' || (!isCi && pathsToDownload(result).length > 0)
+
 /** Whether a command's run left the entry, and not a fetch, and no sync has followed. */
 export const isOfUnfinishedRun = ({ state, before, branch, base }: UnsavedEdits): boolean =>
   state === 'unfinished' && (before ?? branch ?? base) !== undefined

@@ -43,7 +43,7 @@ const recheckLease = async ({ client }: Holder, known: LeaseView): Promise<Lease
   return checked === known ? getLease(client, known.id, undefined, AbortSignal.timeout(5000)).catch(() => known) : checked
 }
 
-export const release = async (
+export const finish = async (
   handle: LeaseHandle,
   started: Started,
   { end, leaseEnd }: Supervised,
