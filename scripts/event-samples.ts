@@ -9,6 +9,15 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   ],
   'lease.released': [{ retained: false }, { retained: true }, { retained: false, returned: true }],
   'lease.expired': [{ clock: 'idle' }, { clock: 'ttl' }],
+  'lease.ending': [
+    {
+      owner: 'ci',
+      leftSeconds: 1080,
+      endsAt: '2026-01-31T12:30:00.000Z',
+      action: 'extend',
+      command: 'leasehold extend lh_0123456789ab --by 1h',
+    },
+  ],
   'lease.idle': [{ idleSeconds: 1800, leftSeconds: 360, endsAt: '2026-01-31T12:30:00.000Z' }],
   'lease.failed': [{ code: 'create_interrupted', error: 'the create was interrupted and made no resource' }],
   'lease.extended': [{ bySeconds: 3600, ttlSeconds: 9000, endsAt: '2026-01-01T14:30:00.000Z' }],

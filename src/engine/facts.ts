@@ -15,6 +15,7 @@ export const leaseFacts = (row: LeaseRow): LeaseFacts => ({
   releaseDeletes: row.release_deletes === null ? null : row.release_deletes === 1,
   retainUntil: row.retain_until,
   idleWarnedFor: row.idle_warned_for,
+  ttlWarnedFor: row.ttl_warned_for,
 })
 
 export const attemptFacts = (row: AttemptRow): AttemptFacts => ({

@@ -68,6 +68,11 @@ export const eventCodes = {
     (p) =>
       `Lease is close to its idle timeout of ${p.idleSeconds} s; it expires in ${p.leftSeconds} s, at ${p.endsAt}, unless a heartbeat renews it`,
   ),
+  'lease.ending': entry<{ owner: string; leftSeconds: number; endsAt: string; action: 'extend' | 'save'; command: string }>(
+    'warning',
+    (p) =>
+      `Lease of ${p.owner} reaches its TTL at ${p.endsAt}; ${p.action === 'extend' ? 'add time' : 'it cannot be extended, so save its files'} with "${p.command}"`,
+  ),
   'lease.failed': entry<{ code: string; error: string }>('error', (p) => `Lease failed (${p.code}): ${p.error}`),
   'lease.cancelled': entry<Record<never, never>>('info', () => 'Create cancelled'),
   'run.detached': entry<Ran>('info', (p) => `${ranText(p)} started detached`),

@@ -245,6 +245,25 @@ eachStore('replicas', (open) => {
     expect(await w.open()).toEqual([])
   })
 
+  it('warn of each TTL once between them', async () => {
+    const store = await open()
+    await setClock(store, t0)
+    const provider = scriptedProvider()
+    engines.push(await makeEngine(store, provider))
+    await replica(store, provider)
+    for (const engine of engines) await engine.start()
+    for (const engine of engines) await leaseOn(engine, { idleTimeoutSeconds: 100, ttlSeconds: 100 })
+    for (const [seconds, code] of [
+      [80, 'lease.ending'],
+      [20, 'lease.expired'],
+    ]) {
+      await advance(store, seconds * 1000)
+      for (const engine of engines) engine.context.signals.wake('expire')
+      await until(async () => (await eventsOf(store, code)).length >= 2, code)
+    }
+    expect(await eventsOf(store, 'lease.ending')).toHaveLength(2)
+  })
+
   it('warn the holder once per idle period, at 80%, and a heartbeat starts a new period', async () => {
     const store = await open()
     await setClock(store, t0)

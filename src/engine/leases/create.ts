@@ -1,5 +1,6 @@
 /** Reserves a lease. The lease, instance, ledger row and attempt are committed in one transaction before any provider call (I1). */
 import { hex } from '../../lib/ids.ts'
+import { dueForTtlWarning } from '../../model/lease/ending.ts'
 import { admit, anyCap } from '../../model/lease/admission.ts'
 import { expiresAt } from '../../model/lease/clocks.ts'
 import { capRefusal } from '../../model/cost.ts'
@@ -120,12 +121,13 @@ export const reserve = async (
     may_exist: 0,
     access_warning: null,
     idle_warned_for: null,
+    ttl_warned_for: null,
     fleet: request.fleet,
     returned_at: null,
     job: actor.job ? JSON.stringify(actor.job) : null,
     ssh_key: request.sshKey,
     progress: null,
-    due_at: idleWarningAt({ ...clocks, expiresAt: end, idleWarnedFor: null }) ?? end,
+    due_at: dueForTtlWarning({ ...clocks, ttlWarnedFor: null }, idleWarningAt({ ...clocks, expiresAt: end, idleWarnedFor: null }) ?? end),
     lock_fence: 0,
     lock_owner: null,
     lock_until: null,

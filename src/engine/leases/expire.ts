@@ -3,6 +3,7 @@
  * reminders of retained boxes.
  */
 import { coalesce } from '../../lib/coalesce.ts'
+import { dueAfterCheck } from '../../model/lease/ending.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import { costText } from '../../model/keeping/report.ts'
 import { decideDue, type DueDecision } from '../../model/lease/index.ts'
@@ -19,6 +20,7 @@ import type { RemovalRequest } from '../remove/request.ts'
 import { openRemovals } from '../remove/open.ts'
 import { batch, type PipelineSpec } from '../pipeline/index.ts'
 import { event, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
+import { warnOfTtl } from './ending.ts'
 
 const retainedCheckMs = 3_600_000
 const settlePollMs = 5_000
@@ -42,7 +44,7 @@ const nextDue = (decision: DueDecision, lease: LeaseRow, now: number): number | 
     case 'later':
     case 'extend':
     case 'warn-idle':
-      return decision.at
+      return dueAfterCheck(leaseFacts(lease), decision.at, now)
     case 'expire-provisioning':
       return now + settlePollMs
     case 'retained':
@@ -79,7 +81,7 @@ const warnIdle = async (tx: Tx, decided: readonly Outcome[]): Promise<void> => {
 }
 
 /** @param mine the rows that this transaction may write, by their ids */
-const applyDue = async (tx: Tx, rows: readonly Locked[], mine: Iterable<string>): Promise<Outcome[]> => {
+const applyDue = async (tx: Tx, context: EngineContext, rows: readonly Locked[], mine: Iterable<string>): Promise<Outcome[]> => {
   const leases = new Map((await leasesByIds(tx, [...mine])).map((row) => [row.id as string, row]))
   const fences = new Map(rows.map((row) => [row.id, row.fence]))
   const decided = rows.map((one): Outcome => {
@@ -105,6 +107,7 @@ const applyDue = async (tx: Tx, rows: readonly Locked[], mine: Iterable<string>)
   })
   await openRemovals(tx, ended)
   await warnIdle(tx, decided)
+  await warnOfTtl(tx, context, [...leases.values()])
   for (const { decision, lease } of decided)
     if (decision.kind === 'extend' && lease)
       await tx.db.updateTable('leases').set({ expires_at: decision.at }).where('id', '=', lease.id).execute()
@@ -166,9 +169,12 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean)
 }
 
 export const expirePipeline = (context: EngineContext): PipelineSpec => {
-  const apply = coalesce((rows: Locked[]) => context.store.write(async (tx) => applyDue(tx, rows, await stillLocked(tx, 'leases', rows))), {
-    largest: batch,
-  })
+  const apply = coalesce(
+    (rows: Locked[]) => context.store.write(async (tx) => applyDue(tx, context, rows, await stillLocked(tx, 'leases', rows))),
+    {
+      largest: batch,
+    },
+  )
   const wake = (outcomes: readonly Outcome[]): void => {
     const kinds = new Set(outcomes.map(({ decision, lease }) => lease && decision.kind))
     if (kinds.has('expire')) context.signals.wake('remove')
@@ -184,6 +190,7 @@ export const expirePipeline = (context: EngineContext): PipelineSpec => {
     async take(tx, rows) {
       const outcomes = await applyDue(
         tx,
+        context,
         rows,
         rows.map((row) => row.id),
       )

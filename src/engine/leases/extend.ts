@@ -1,5 +1,6 @@
 /** Extends a lease's TTL. The backstop moves first, so that a lease never promises more time than its box has. */
 import { iso } from '../../lib/iso-time.ts'
+import { dueForTtlWarning } from '../../model/lease/ending.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { decideExtend, type Extension } from '../../model/lease/index.ts'
@@ -26,6 +27,8 @@ import { leaseNotFound, resolveLease } from './name.ts'
 
 export const cannotExtend = ({ id }: LeaseRow, why: string): LeaseholdError =>
   new LeaseholdError('cannot_extend', `${id} was not extended: ${why}`)
+
+export const hasFixedBackstop = (provider: Provider): boolean => provider.backstop !== 'none' && provider.rearm === undefined
 
 export const recordExtension = async (tx: Tx, actor: Actor, lease: LeaseRow, ttlSeconds: number): Promise<void> => {
   const payload = {
@@ -110,7 +113,7 @@ export const extendLease = async (
   const found = await store.read((session) => resolveLease(session, actor, key, now))
   requireManage(actor, found)
   const provider = providerOf(context, found.provider)
-  if (provider.backstop !== 'none' && provider.rearm === undefined)
+  if (hasFixedBackstop(provider))
     throw cannotExtend(found, `provider ${provider.name} fixes a machine's lifetime when it is created. Create a lease with a longer --ttl`)
   const { before, lock } = await store.write(async (tx) => {
     const planned = await plan(tx, found.id, bySeconds)
@@ -141,6 +144,7 @@ export const extendLease = async (
       ttl_seconds: ttlSeconds,
       idle_seconds: idleSeconds,
       expires_at: expiresAt,
+      due_at: after.lease.due_at && dueForTtlWarning({ ...leaseFacts(after.lease), ttlSeconds }, after.lease.due_at),
       last_touched_at: tx.now,
       updated_at: tx.now,
     }

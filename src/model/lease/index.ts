@@ -17,6 +17,8 @@ export interface LeaseFacts {
   retainUntil: number | null
   /** The expiry time that the owner was last warned about; null if never. */
   idleWarnedFor: number | null
+  /** The same for the end of the TTL. */
+  ttlWarnedFor: number | null
 }
 
 export const isLive = (state: LeaseState): boolean => state === 'provisioning' || state === 'active'

@@ -46,6 +46,7 @@ import { madeFrom } from './0041-made-from.ts'
 import { services } from './0042-services.ts'
 import { fleetUpkeep } from './0043-fleet-upkeep.ts'
 import { volumeWriters } from './0044-volume-writers.ts'
+import { ttlWarning } from './0045-ttl-warning.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -93,4 +94,5 @@ export const migrations: readonly Migration[] = [
   services,
   fleetUpkeep,
   volumeWriters,
+  ttlWarning,
 ]

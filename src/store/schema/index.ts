@@ -239,6 +239,8 @@ export interface LeasesTable extends Due {
   access_warning: string | null
   /** The expiry time that the holder was last warned of; null: no warning yet. */
   idle_warned_for: Generated<number | null>
+  /** The TTL deadline that the holder was last warned of; null: no warning yet. */
+  ttl_warned_for: Generated<number | null>
   /** The fleet that the lease was requested from. */
   fleet: Generated<string | null>
   /** When the box returned to its fleet after a verified wipe. */
