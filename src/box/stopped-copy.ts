@@ -24,19 +24,19 @@ export interface StoppedCopy extends Pick<BoxContext, 'environment' | 'folder'>,
 
 type StoppedBox = Pick<StoppedCopy, 'access' | 'signal'>
 
-const localShell = ({ environment, signal }: StoppedCopy, cwd: string): Shell => ({
+const localShell = ({ environment, signal }: Pick<StoppedCopy, 'environment' | 'signal'>, cwd: string): Shell => ({
   open: ([program = '', ...words]) => Promise.resolve(channelOf(spawn(program, words, { cwd, env: environment }))),
   folder: null,
   isLocal: true,
   signal,
 })
 
-/** Fetches `top` and what its links lead to. Links are created last and point into the mirror, so none reaches this machine's files. */
-const mirror = async ({ access, signal }: StoppedBox, root: string, top: string, workFolder: string): Promise<void> => {
+/** Fetches `tops` and what their links lead to. Links are created last and point into the mirror, so none reaches this machine's files. */
+const mirror = async ({ access, signal }: StoppedBox, root: string, tops: readonly string[], workFolder: string): Promise<void> => {
   const [{ readArchive }, { extract }] = await Promise.all([import('../providers/docker/enter.ts'), import('tar')])
   const links = new Map<string, string>()
   const fetched: string[] = []
-  const queue = [{ path: top, isRequested: true }]
+  const queue = tops.map((path) => ({ path, isRequested: true }))
   // On a disk that ignores case, one of two such names would replace the other in the mirror, before the copy could check them.
   const checkName = nameChecker(dirname(root))
   const addLink = (path: string, target: string, isRequested: boolean): void => {
@@ -79,19 +79,37 @@ const mirror = async ({ access, signal }: StoppedBox, root: string, top: string,
   }
 }
 
-/** Calls `read` with a local path that has the folder's files. That path does not exist if the box has no such folder. */
-export const withStoppedFolder = async <T>(box: StoppedBox, folder: string, read: (local: string) => T): Promise<T> => {
+const beforePattern = (path: string): string => path.replace(/\/[^/]*[*?[].*/s, '') || '/'
+
+/**
+ * Calls `read` with a local path that has the folder's files. That path does not exist if the box has none of them.
+ * @param wanted paths or patterns below the folder
+ */
+export const withStoppedFolder = async <T>(
+  box: StoppedBox,
+  folder: string,
+  read: (local: string) => T | Promise<T>,
+  wanted: readonly string[] = ['.'],
+): Promise<T> => {
   if (box.access.kind !== 'docker') return read(folder)
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'leasehold-copy-')))
   try {
-    await mirror(box, root, folder, folder)
-    return read(join(root, folder))
+    const tops = wanted.map((path) => beforePattern(posix.resolve(folder, path)))
+    await mirror(box, root, tops, folder)
+    return await read(join(root, folder))
   } catch (error) {
     throw new BoxError('transfer_failed', messageOf(error).replaceAll(root, ''))
   } finally {
     rmSync(root, { recursive: true, force: true })
   }
 }
+
+/** Like `withStoppedFolder`, with a shell in that folder. */
+export const withStoppedShell = <T>(
+  box: StoppedBox & Pick<StoppedCopy, 'environment'>,
+  { folder, paths }: { folder: string; paths: readonly string[] },
+  read: (shell: Shell) => Promise<T>,
+): Promise<T> => withStoppedFolder(box, folder, (local) => read({ ...localShell(box, tmpdir()), folder: local }), paths)
 
 /** As `copyOut`. */
 export const copyOutOfStopped = async (copy: StoppedCopy, source: string, destination: string): Promise<Copied> => {
@@ -102,9 +120,8 @@ export const copyOutOfStopped = async (copy: StoppedCopy, source: string, destin
   const asInBox = (text: string): string => text.replaceAll(root, '')
   try {
     const path = posix.resolve(access.folder, source)
-    const beforePattern = path.replace(/\/[^/]*[*?[].*/s, '') || '/'
-    mkdirSync(join(root, posix.dirname(beforePattern)), { recursive: true })
-    await mirror(copy, root, beforePattern, access.folder)
+    mkdirSync(join(root, posix.dirname(beforePattern(path))), { recursive: true })
+    await mirror(copy, root, [beforePattern(path)], access.folder)
     const contents = ['', '.', '..'].includes(posix.basename(source)) ? '/.' : ''
     const copied = await copyOut({ ...copy, box: localShell(copy, root), sharesFiles: false }, `${root}${path}${contents}`, destination)
     return { ...copied, warnings: copied.warnings.map(asInBox) }

@@ -1,23 +1,31 @@
 /** `leasehold logs ID`: the output of the lease's detached command, read from its box. */
+import { posix } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { outputReader, readExisting, warnOfGaps } from '../box/detached/follow.ts'
 import { recordEnd } from '../box/detached/index.ts'
+import { inspectDetached, subfolderOf } from '../box/detached/inspect.ts'
 import { noteRead } from '../box/detached/record.ts'
 import { type DetachedResult, readStoppedDetached } from '../box/detached/stopped.ts'
 import { defaultConnectMs } from '../box/login.ts'
 import { readServiceLog } from '../box/services.ts'
+import { withStoppedShell } from '../box/stopped-copy.ts'
 import { replacedWarning } from '../box/transfer/report.ts'
 import { leasePath } from '../client/leases.ts'
+import type { JobBox } from '../leasing/collect.ts'
 import { attachLease, type LeaseHandle } from '../leasing/handle.ts'
+import { runningSource } from '../leasing/run/return.ts'
 import { formatDuration } from '../lib/duration.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import { holderOf } from './leasing/box-context.ts'
+import { finishJob, type JobOptions, releaseJob } from './leasing/end-job.ts'
 import { noDetachedCommand, useBox, type UsedBox } from './leasing/use-box.ts'
 import { ownFailure, withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
+import { withDownloadOptions } from './transfer/flags.ts'
+import { readTransfer } from './transfer/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -26,11 +34,13 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--service <name>', "print the log of one of the box's services instead")
     .option('-f, --follow', "print new output until the command ends, and exit with the command's status")
     .option('-n, --tail <lines>', 'start with the last lines instead of all output', wholeNumber(0))
+    .option('--stop', 'with --follow, release the lease once the command has ended and its output and downloads are saved')
     .option('-q, --quiet', 'print only the output, warnings and errors')
-  withJson(withConnection(withConnectTimeout(command)))
+  withJson(withConnection(withConnectTimeout(withDownloadOptions(command))))
   examples(
     command,
     'logs brave-otter --follow',
+    'logs brave-otter --follow --download results --stop',
     'logs brave-otter --tail 50',
     'logs brave-otter --service db',
     'logs brave-otter --tail 0 --json',
@@ -38,17 +48,33 @@ export const define = (command: Command, cli: Cli): void => {
   command.addHelpText('after', '\nWith --follow, its own failures exit 125. An interrupt leaves the command running.')
   act(command, async (flags, id = '') => {
     if (flags['follow'] && flags.json) throw usageError('--follow cannot be combined with --json')
+    const options: JobOptions = { ...flags, ...readTransfer(flags, cli.io) }
+    if (endsJob(flags) && flags['service'] !== undefined) throw usageError('--service cannot be combined with --download or --stop')
+    if (endsJob(flags) && !flags['follow']) throw usageError('--download and --stop wait for the end of the command: add --follow')
     if (typeof flags['service'] === 'string') return printServiceLog(cli, flags, id, flags['service'])
+    let toRelease: LeaseHandle | undefined
+    const finish = async (box: JobBox): Promise<void> => {
+      toRelease = await finishJob(cli, options, box)
+    }
     const reading = useBox(
       cli,
       flags,
       id,
       'read',
-      (box) => printLogs(cli, flags, box),
-      (handle, access, signal) => printStoppedLogs(cli, flags, handle, access, signal),
+      (box) => finish(runningJob(cli, flags, box)),
+      async (handle, access, signal) => finish(await stoppedJob(cli, flags, handle, access, signal)),
     )
     await (flags['follow'] ? reading.catch(ownFailure) : reading)
+    if (toRelease) await releaseJob(cli, options, toRelease)
   })
+}
+
+const endsJob = (flags: Flags): boolean => Boolean(flags['stop'] ?? flags['download'])
+
+/** A reader that leaves early is a failure only if something depends on the output. */
+const print = async ({ io }: Cli, flags: Flags, output: Buffer): Promise<void> => {
+  if (!endsJob(flags) || !io.write) io.out(output)
+  else if (output.length > 0) await io.write(output)
 }
 
 const printServiceLog = async (cli: Cli, flags: Flags, identifier: string, service: string): Promise<void> => {
@@ -71,7 +97,7 @@ const lastLines = (output: Buffer, count: number): Buffer => {
   return Buffer.from(count === 0 ? '' : lines.slice(-count).join(''), 'latin1')
 }
 
-const printExisting = (cli: Cli, flags: Flags, lease: LeaseView, part: DetachedResult): void => {
+const printExisting = async (cli: Cli, flags: Flags, lease: LeaseView, part: DetachedResult): Promise<void> => {
   const tail = flags['tail'] as number | undefined
   const output = tail === undefined ? part.output : lastLines(part.output, tail)
   const facts = {
@@ -85,7 +111,7 @@ const printExisting = (cli: Cli, flags: Flags, lease: LeaseView, part: DetachedR
     ...(part.filesReplaced && { filesReplaced: true }),
   }
   if (flags.json) cli.show(flags, { ...facts, output: output.toString() }, () => '')
-  else cli.io.out(output)
+  else await print(cli, flags, output)
 }
 
 /** @param whyLost why a command that no longer runs may have no exit status */
@@ -100,36 +126,54 @@ const reportState = (cli: Cli, flags: Flags, { program, job, state, ended, files
   cli.say(ended ? `${name} exited with status ${ended.exitStatus} after ${formatDuration(ended.durationMs)}` : `${name} is still running`)
 }
 
-const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }: UsedBox): Promise<void> => {
+const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }: UsedBox): Promise<DetachedResult> => {
   const { follow, connectTimeout = defaultConnectMs } = flags as { follow?: true; connectTimeout?: number }
   const { lease } = connection
   const read = outputReader(context, connection, { signal, patienceMs: follow ? connectTimeout : 0 })
   let part = (await readExisting(read)) ?? noDetachedCommand(lease)
-  printExisting(cli, flags, lease, part)
+  await printExisting(cli, flags, lease, part)
   while (follow && (part.state === 'running' || part.hasMore)) {
     if (!part.hasMore) await sleep(pauseMs, undefined, { signal })
     part = (await read(waitSeconds)) ?? noDetachedCommand(lease)
-    cli.io.out(part.output)
+    await print(cli, flags, part.output)
   }
   await recordEnd(context, connection, part, signal)
   if (part.state !== 'running') noteRead(context, lease, part.id)
   reportState(cli, flags, part, part.wasRestarted ? 'the box was restarted' : 'the process that watched it has ended')
+  return part
 }
 
-const printStoppedLogs = async (
-  cli: Cli,
-  flags: Flags,
-  { holder, lease }: LeaseHandle,
-  access: Access,
-  signal: AbortSignal,
-): Promise<void> => {
+const runningJob = (cli: Cli, flags: Flags, box: UsedBox): JobBox => ({
+  handle: box.handle,
+  signal: box.signal,
+  follow: () => printLogs(cli, flags, box),
+  inspect: () => inspectDetached(box.connection, box.signal),
+  source: (subfolder) => runningSource(box.connection, subfolder, box.signal),
+})
+
+const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: Access, signal: AbortSignal): Promise<JobBox> => {
+  const { holder, lease } = handle
   const part = await readStoppedDetached(lease, access, signal)
   if (part === null && holder.claims.resultFacts(lease.id).detached === 'none') return noDetachedCommand(lease)
   if (part === null)
     throw new CliError(`the output of the detached command in ${lease.id} is lost: it was in memory, or in a container that was removed`)
-  printExisting(cli, flags, lease, part)
-  warnOfGaps(holder.reporter, part)
-  if (part.state !== 'running') noteRead(holder, lease, part.id)
-  else if (flags['follow']) throw new CliError(`lease ${lease.id} has expired, so its command cannot be followed; it may still be running`)
-  reportState(cli, flags, part, 'the box stopped before it ended')
+  const workingFolder = access.kind === 'docker' ? access.folder : holder.folder
+  return {
+    handle,
+    signal,
+    async follow() {
+      await printExisting(cli, flags, lease, part)
+      warnOfGaps(holder.reporter, part)
+      if (part.state !== 'running') noteRead(holder, lease, part.id)
+      else if (flags['follow']) throw new CliError(`lease ${lease.id} has expired, so its command cannot be followed; it may still be running`)
+      reportState(cli, flags, part, 'the box stopped before it ended')
+      return part
+    },
+    inspect: () => Promise.resolve({ commandID: part.id, subfolder: subfolderOf(workingFolder, part.folder), hasOtherRun: false }),
+    source: (subfolder) => ({
+      box: { lease, access },
+      subfolder,
+      withShell: (paths, read) => withStoppedShell({ ...holder, access, signal }, { folder: posix.join(workingFolder, subfolder), paths }, read),
+    }),
+  }
 }

@@ -18,13 +18,26 @@ type Warn = (text: string) => void
 /** A lease's own token may not read a forecast, and an older coordinator refuses the query. */
 const expectedStatuses = new Set([400, 403, 404])
 
+const isExpected = (session: Session, error: unknown): boolean =>
+  !session.direct && error instanceof ApiError && expectedStatuses.has(error.status)
+
+/** Whether a hold or a keep sign is known to protect the box. A removal checks those again, also for a caller that may not read them. */
+export const isHeld = async (session: Session, leaseId: string): Promise<boolean> => {
+  try {
+    const { heldBack } = await readExplanation(session, leaseId)
+    return heldBack.some(({ kind }) => kind === 'hold' || kind === 'sign')
+  } catch (error) {
+    if (isExpected(session, error)) return false
+    throw error
+  }
+}
+
 /** A forecast only adds to a report, so a failure is a warning. */
 export const readForecast = async (session: Session, leaseId: string, warn: Warn): Promise<ForecastView | undefined> => {
   try {
     return (await readExplanation(session, leaseId, { recordsOnly: true })).forecast
   } catch (error) {
-    const isExpected = !session.direct && error instanceof ApiError && expectedStatuses.has(error.status)
-    if (!isExpected) warn(`could not read the forecast of ${leaseId}: ${messageOf(error)}`)
+    if (!isExpected(session, error)) warn(`could not read the forecast of ${leaseId}: ${messageOf(error)}`)
     return undefined
   }
 }

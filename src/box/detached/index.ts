@@ -151,10 +151,10 @@ export const recordEnd = async (
  * Sends SIGTERM to the command's process group, and SIGKILL after the grace period.
  * @returns whether anything was running. @throws BoxError kill_failed unless the group is verified gone
  */
-const killDetached = async (connection: Connection, signal: AbortSignal): Promise<boolean> => {
+const killDetached = async (connection: Connection, purpose: 'replace' | 'stop', signal: AbortSignal): Promise<boolean> => {
   const shell = { ...connection.shell(signal), folder: null, silenceMs: 2 * graceMs + silenceMs }
   try {
-    return (await runScript(shell, killScript, [...placesOf(connection), String(graceMs / 1000)])) === 'killed'
+    return (await runScript(shell, killScript, [...placesOf(connection), String(graceMs / 1000), purpose])) === 'killed'
   } catch (error) {
     signal.throwIfAborted()
     throw new BoxError('kill_failed', `failed to stop the detached command: ${messageOf(error)}`)
@@ -167,7 +167,7 @@ export const stopDetached = async (
   connection: Connection,
   signal: AbortSignal,
 ): Promise<{ killed: boolean; detached: Detached | null }> => {
-  const killed = await killDetached(connection, signal)
+  const killed = await killDetached(connection, 'stop', signal)
   const detached = await readDetached(connection, { signal })
   if (killed && detached && detached.state !== 'running') noteRead(context, connection.lease, detached.id)
   return { killed, detached }
@@ -205,7 +205,7 @@ export const replaceDetached = async (
   // A mistyped program must not stop the running command.
   if (ifRunning === 'replace') await requireProgram(connection, command)
   for (let tries = 1; ; tries += 1) {
-    if (ifRunning === 'replace' && (await killDetached(connection, signal))) context.reporter.info('stopped the previous detached command')
+    if (ifRunning === 'replace' && (await killDetached(connection, 'replace', signal))) context.reporter.info('stopped the previous detached command')
     const previous = await readDetached(connection, { signal }).catch(async (error: unknown) => {
       // The start reports a box that cannot be read, but it would also delete another branch's unread output.
       if (ifRunning === 'fail' && (await isUnreadOnOtherBranch(context, connection.lease)))

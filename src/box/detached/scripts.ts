@@ -1,5 +1,5 @@
 /**
- * The scripts that run and read a detached command. Its folder holds `about`, `pid`, `init`, `began`, the output in numbered segments `out.N`, and at the
+ * The scripts that run and read a detached command. Its folder holds `about`, `folder`, `pid`, `init`, `began`, the output in numbered segments `out.N`, and at the
  * end `status`. Variables have private names wherever the command would inherit them.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
@@ -33,7 +33,7 @@ _lh_make_job() {
   ln -s "$_lh_stored" "$_lh_job" 2> /dev/null || _lh_job=$_lh_stored
 }
 _lh_delete_job && _lh_make_job && (
-  cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began && echo "$_lh_about" | cat > about
+  pwd -P | cat > "$_lh_job/folder" && cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began && echo "$_lh_about" | cat > about
 ) || { _lh_delete_job; exit ${unwritableStatus}; }
 set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$@"
 ! env --default-signal=INT,QUIT true 2> /dev/null || set -- env --default-signal=INT,QUIT "$@"
@@ -82,10 +82,12 @@ read -r id _ < "$_lh_job/about" && [ "$id" = "$1" ] || exit 0
 if [ "$2" = undo ]; then rmdir "$_lh_job/reported"; elif mkdir "$_lh_job/reported" 2> /dev/null; then printf first; fi`
 
 /**
- * Arguments: the places, and the seconds between SIGTERM and SIGKILL. Prints `killed` once the process group is gone. A pid can be
+ * Arguments: the places, the seconds between SIGTERM and SIGKILL, and `replace` or `stop`. A replacement is noted first, so that no
+ * follower takes the status for the end of the lease's work. Prints `killed` once the process group is gone. A pid can be
  * reused, so the process must name the folder, as this script does. SIGKILL also ends the supervisor, so this writes the status instead.
  */
 export const killScript = `${locate}
+[ "$2" != replace ] || touch "$_lh_job/superseded" 2> /dev/null
 _lh_alive || exit 0
 names_folder() {
   case $({ tr '\\0' ' ' < "/proc/$1/cmdline" || ps -ww -o command= -p "$1"; } 2> /dev/null) in *"$_lh_job"* | *"$_lh_place"*) return 0 ;; esac

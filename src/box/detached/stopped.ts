@@ -8,7 +8,10 @@ import { type Detached, placesOf } from './index.ts'
 
 export type DetachedResult = Omit<Detached, 'hasMore' | 'next'>
 
-const readFolder = (folder: string, mayRun: boolean): DetachedResult | null => {
+/** `folder`: as recorded at the command's start. */
+type StoppedResult = DetachedResult & { folder: string }
+
+const readFolder = (folder: string, mayRun: boolean): StoppedResult | null => {
   const has = (name: string): boolean => existsSync(join(folder, name))
   const textOf = (name: string): string => (has(name) ? readFileSync(join(folder, name), 'utf8') : '')
   if (textOf('about') === '') return null
@@ -22,6 +25,7 @@ const readFolder = (folder: string, mayRun: boolean): DetachedResult | null => {
   return {
     id,
     program,
+    folder: textOf('folder'),
     job: job || undefined,
     state: status === undefined ? unfinished : 'ended',
     wasRestarted: false,
@@ -34,11 +38,11 @@ const readFolder = (folder: string, mayRun: boolean): DetachedResult | null => {
 }
 
 /** @returns null if the box has no such files. @throws BoxError if it cannot be read */
-export const readStoppedDetached = async (lease: LeaseView, access: Access, signal: AbortSignal): Promise<DetachedResult | null> => {
+export const readStoppedDetached = async (lease: LeaseView, access: Access, signal: AbortSignal): Promise<StoppedResult | null> => {
   // An expired box is read like a stopped one, although its guard may not have stopped it yet.
   const mayRun = lease.expired !== undefined && lease.expired.box !== 'stopped'
   const [place = '', , stored] = placesOf({ access, lease })
-  const read = (path: string): Promise<DetachedResult | null> =>
+  const read = (path: string): Promise<StoppedResult | null> =>
     withStoppedFolder({ access, signal }, path, (folder) => readFolder(folder, mayRun))
   return (await read(place)) ?? (stored ? read(stored) : null)
 }

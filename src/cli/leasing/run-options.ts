@@ -63,7 +63,7 @@ const refuseContradictions = (flags: Flags & RunFlags): void => {
     if (flags['port']) throw usageError('--port needs an attached run: omit --detach, or use "leasehold tunnel" afterwards')
     if (flags['syncBack'])
       throw usageError('--detach cannot sync back: use --sync --no-sync-back, and later "leasehold run --id ID --sync-back"')
-    if (flags['download']) throw usageError('--detach cannot download: fetch the files later with "leasehold cp"')
+    if (flags['download']) throw usageError('--detach cannot download: fetch the files later with "leasehold logs LEASE --follow --download PATH"')
     if (idleSeconds(flags) !== undefined || flags.keepOnFailure)
       throw usageError('--detach keeps the lease until its TTL, so --idle and --keep-on-failure do not apply')
     if (flags.timeout !== undefined) throw usageError('--timeout cannot be combined with --detach: use --ttl, or "leasehold kill" later')

@@ -45,6 +45,7 @@ export const noDetachedCommand = ({ id, slug }: LeaseView): never => {
 }
 
 export interface UsedBox {
+  handle: LeaseHandle
   context: BoxContext
   connection: Connection
   /** Aborts on an interrupt, or when a heartbeat finds that the lease has ended. */
@@ -84,7 +85,7 @@ export const useBox = async (
     const { connection } = use
     await use.call(interrupted, (signal) => connection.check(signal))
     await use
-      .call(interrupted, (signal) => work({ context: holder, connection, signal }))
+      .call(interrupted, (signal) => work({ handle, context: holder, connection, signal }))
       .catch((error: unknown) => {
         // Only a failed login exits with 125.
         throw hasCode(error, 'box_dead') ? new CliError(error.message) : error

@@ -37,7 +37,7 @@ export interface Defaulted {
   downloadsAreOptional?: boolean
   /** Set if the downloads are the file's, and it is not trusted. */
   confinement?: Confinement | undefined
-  /** A job's downloads, which `--detach` cannot fetch. */
+  /** The file's downloads, which `--detach` cannot fetch. */
   skippedDownloads?: string[] | undefined
   install?: Install | undefined
   skipsInstall?: boolean
@@ -154,9 +154,9 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
       syncGit: sync === 'git',
       env: [...fromFiles.entries, ...Object.entries(env).map(([one, value]) => (value === null ? one : `${one}=${value}`))],
     },
-    downloadsAreOptional: applied.download !== undefined && job.download === undefined,
+    downloadsAreOptional: (applied.download !== undefined || flags['detach'] === true) && job.download === undefined,
     confinement: applied.download && !flags['trust'] ? { workTree: root, reads: runsCode(applied) ? 'anywhere' : 'work-tree' } : undefined,
-    skippedDownloads: flags['detach'] ? job.download : undefined,
+    skippedDownloads: flags['detach'] ? wanted.download : undefined,
     install: install || undefined,
     skipsInstall: install === false,
     jobs: [...content.jobs.keys()],

@@ -10,6 +10,8 @@ import { CliError } from './errors.ts'
 /** The outside of a command, so that a test can stand in for a terminal. Data goes to `out`, everything said to people to `err`. */
 export interface Io extends Surroundings {
   out: (text: string | Buffer) => void
+  /** Like `out`, but waits until the text is written, and rejects if that fails. */
+  write?: (text: Buffer) => Promise<void>
   err: (text: string) => void
   /** Is stdout a terminal that takes colours? */
   colours: boolean
@@ -34,6 +36,18 @@ const ask = async (question: string): Promise<string> => {
   return first.done === true ? '' : first.value
 }
 
+const ignore = (): void => {}
+
+/** The listener keeps a failure from ending the program. It stays after one, because the event follows the callback. */
+const write = (text: Buffer): Promise<void> =>
+  new Promise((resolve, reject) => {
+    process.stdout.on('error', ignore).write(text, (error) => {
+      if (error) return reject(new CliError(`the output could not be written: ${error.message}`))
+      process.stdout.off('error', ignore)
+      resolve()
+    })
+  })
+
 /** The process's own streams. A reader that went away (`… | head`) ends the program quietly. */
 export const processIo = (): Io => {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
@@ -46,6 +60,7 @@ export const processIo = (): Io => {
   const { NO_COLOR: noColour, TERM: terminal } = process.env
   return {
     out: (text) => void process.stdout.write(text),
+    write,
     err: (text) => void process.stderr.write(terminalMode.current === 'raw' && isatty(2) ? text.replaceAll('\n', '\r\n') : text),
     environment: process.env,
     get folder() {

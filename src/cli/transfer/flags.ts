@@ -9,7 +9,7 @@ export const withEnv = (command: Command): Command =>
     .option('-e, --env <name[=value]>', 'set a variable for the command, by default to its value here; repeatable', collect)
     .option('--env-from <file>', 'set the variables of a .env file; repeatable', collect)
 
-export const withTransferOptions = (command: Command): Command =>
+const withSyncOptions = (command: Command): Command =>
   withEnv(command.optionsGroup('Files, ports and variables:'))
     .option('--sync', "copy the git work tree's tracked and unignored files into the box first")
     .option('--sync-git', 'like --sync, and make git status, diff, describe and log work in the box')
@@ -26,5 +26,10 @@ export const withTransferOptions = (command: Command): Command =>
       collect(excludePattern(text), before),
     )
     .option('--sync-limit <size>', 'refuse to sync a larger work tree (default 500MB)', bytes)
+
+export const withDownloadOptions = (command: Command): Command =>
+  command
     .option('--download <path|pattern>', 'copy these files or folders out of the box afterwards; repeatable', collect)
     .option('--download-to <folder>', 'folder for downloads (default: a new one, ./leasehold-SLUG-XXXXXX)')
+
+export const withTransferOptions = (command: Command): Command => withDownloadOptions(withSyncOptions(command))

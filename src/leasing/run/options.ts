@@ -26,7 +26,8 @@ export interface DownloadOptions {
   /** The folder is new and this run's own, so git should ignore it. */
   isNewFolder: boolean
   confinement?: Confinement | undefined
-  missing: 'fail' | 'skip'
+  /** What a path does of which nothing was saved. With `name-absent`, it fails only if the box has it. */
+  missing: 'fail' | 'skip' | 'name-absent'
 }
 
 export interface Watch {

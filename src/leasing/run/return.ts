@@ -3,6 +3,7 @@ import type { CommandResult } from '../../box/command.ts'
 import type { Connection } from '../../box/connection.ts'
 import type { BoxContext } from '../../box/context.ts'
 import { isGone } from '../../box/lease/get.ts'
+import type { Shell } from '../../box/script.ts'
 import { download, hideFromGit } from '../../box/transfer/download.ts'
 import { reportTransfer } from '../../box/transfer/report.ts'
 import { staleWarning } from '../../box/transfer/stale.ts'
@@ -10,7 +11,7 @@ import { isProcessBox } from '../../box/transport.ts'
 import { protectionOf } from '../../box/tree/pairing.ts'
 import type { Returned } from '../../box/tree/return-files.ts'
 import { type ReturnOptions, syncBack } from '../../box/tree/return.ts'
-import { noteFetched } from '../../box/unsaved.ts'
+import { type CopiedBox, noteFetched } from '../../box/unsaved.ts'
 import { messageOf } from '../../client/errors.ts'
 import type { LeaseHandle } from '../handle.ts'
 import type { DownloadOptions, RunOptions } from './options.ts'
@@ -51,25 +52,40 @@ export const returnEdits = async ({ holder }: LeaseHandle, connection: Connectio
   }
 }
 
-const downloadResults = async (
+/** The folder of a command, in a running or a stopped box. */
+export interface DownloadSource {
+  box: CopiedBox
+  subfolder: string
+  /** As in `Started`. */
+  since?: string | null
+  withShell<T>(paths: readonly string[], read: (shell: Shell) => Promise<T>): Promise<T>
+}
+
+export const runningSource = (connection: Connection, subfolder: string, signal: AbortSignal): DownloadSource => ({
+  box: connection,
+  subfolder,
+  withShell: (_paths, read) => read(connection.shell(signal, subfolder)),
+})
+
+export const downloadResults = async (
   context: BoxContext,
-  connection: Connection,
+  source: DownloadSource,
   { paths, to, isNewFolder, confinement, missing: ifMissing }: DownloadOptions,
-  { subfolder, since, signal }: { subfolder: string; since: string | null; signal: AbortSignal },
 ): Promise<Downloaded> => {
   const { reporter } = context
+  const { box, subfolder, since } = source
   try {
-    const downloading = download(connection.shell(signal, subfolder), paths, to, {
-      sharesFiles: isProcessBox(connection.access),
-      confinement,
-      protection: isNewFolder ? undefined : protectionOf(context, connection.lease),
-    })
+    const protection = isNewFolder ? undefined : protectionOf(context, box.lease)
+    const options = { sharesFiles: isProcessBox(box.access), confinement, protection }
+    const downloading = source.withShell(paths, (shell) => download(shell, paths, to, options))
     const result = await reporter.during('download', downloading)
-    if (since !== null) result.warnings.push(...(await staleWarning(connection.shell(signal, subfolder), result.paths, since)))
+    if (since) result.warnings.push(...(await source.withShell(paths, (shell) => staleWarning(shell, result.paths, since))))
     if (result.files > 0 || result.missing.length === 0 || result.warnings.length > 0) reportTransfer(reporter, result)
-    const fetched = paths.filter((path) => ifMissing === 'skip' || !result.unsaved.includes(path))
-    if (result.isWhole) await noteFetched(context, connection, below(subfolder, fetched))
-    if (result.missing.length === 0 || ifMissing === 'skip') return { state: 'saved' }
+    const excused = { fail: [] as string[], skip: paths, 'name-absent': result.absent }[ifMissing]
+    if (ifMissing === 'name-absent' && excused.length > 0) reporter.warn(`the failed command did not produce ${excused.join(', ')}`)
+    const fetched = paths.filter((path) => excused.includes(path) || !result.unsaved.includes(path))
+    if (result.isWhole) await noteFetched(context, box, below(subfolder, fetched))
+    if (fetched.length === paths.length) return { state: 'saved' }
     return { state: 'failed', error: new Error(result.missing.join('; ')), missing: result.unsaved, absent: result.absent }
   } catch (error) {
     return { state: 'failed', error, missing: [], absent: [] }
@@ -97,5 +113,6 @@ export const returnResults = async (
   if (isGone(end.lease)) return skip({ state: 'skipped', why: 'box-gone' }, 'the box is gone')
   if (end.state === 'unknown') return skip({ state: 'skipped', why: 'command-running' }, 'the command may still be running')
   const syncedBack = back ? await returnEdits(handle, connection, back) : none
-  return { syncedBack, downloaded: wanted ? await downloadResults(handle.holder, connection, wanted, { subfolder, since, signal }) : none }
+  const source = { ...runningSource(connection, subfolder, signal), since }
+  return { syncedBack, downloaded: wanted ? await downloadResults(handle.holder, source, wanted) : none }
 }

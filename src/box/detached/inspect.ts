@@ -1,0 +1,33 @@
+/** Reads what a client must know before it saves a detached command's files and releases its box. */
+import { posix } from 'node:path'
+import { shellScript } from '../../lib/shell-script.ts'
+import type { Connection } from '../connection.ts'
+import { runScript } from '../script.ts'
+import { placesOf } from './index.ts'
+
+export interface Inspection {
+  /** Of the box's detached command. Empty if there is none, or `--replace` has stopped it. */
+  commandID: string
+  /** Where the command started, relative to the working folder. */
+  subfolder: string
+  /** A run that synced is using the box, from this computer or another. */
+  hasOtherRun: boolean
+}
+
+const script = `${shellScript('./locate.sh', import.meta.url)}
+${shellScript('../tree/users.sh', import.meta.url)}
+id='' others=no
+[ -e "$_lh_job/superseded" ] || [ ! -s "$_lh_job/about" ] || read -r id _ < "$_lh_job/about" || exit
+for other in "$_lh_place"-run.[0-9]*; do ! group_runs "$other" || others=yes; done
+printf '%s\\0' "$id" "$others" "$(pwd -P)"
+[ ! -e "$_lh_job/folder" ] || cat "$_lh_job/folder"`
+
+/** @param recorded the text of the command's file `folder`. It is empty up to version 0.6, which then means the working folder */
+export const subfolderOf = (workingFolder: string, recorded: string): string =>
+  recorded === '' ? '' : posix.relative(workingFolder, recorded.replace(/\n$/, ''))
+
+export const inspectDetached = async (connection: Connection, signal: AbortSignal): Promise<Inspection> => {
+  const answer = await runScript({ ...connection.shell(signal), silenceMs: 30_000 }, script, placesOf(connection))
+  const [commandID = '', others, workingFolder = '', recorded = ''] = answer.split('\0')
+  return { commandID, subfolder: subfolderOf(workingFolder, recorded), hasOtherRun: others !== 'no' }
+}
