@@ -165,7 +165,8 @@ const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: A
       await printExisting(cli, flags, lease, part)
       warnOfGaps(holder.reporter, part)
       if (part.state !== 'running') noteRead(holder, lease, part.id)
-      else if (flags['follow']) throw new CliError(`lease ${lease.id} has expired, so its command cannot be followed; it may still be running`)
+      else if (flags['follow'])
+        throw new CliError(`lease ${lease.id} has expired, so its command cannot be followed; it may still be running`)
       reportState(cli, flags, part, 'the box stopped before it ended')
       return part
     },
@@ -173,7 +174,8 @@ const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: A
     source: (subfolder) => ({
       box: { lease, access },
       subfolder,
-      withShell: (paths, read) => withStoppedShell({ ...holder, access, signal }, { folder: posix.join(workingFolder, subfolder), paths }, read),
+      withShell: (paths, read) =>
+        withStoppedShell({ ...holder, access, signal }, { folder: posix.join(workingFolder, subfolder), paths }, read),
     }),
   }
 }

@@ -9,7 +9,7 @@ import { pathsToDownload, type Unsaved } from '../model/repo/unsaved.ts'
 import { isHeld } from './explanation.ts'
 import { type LeaseHandle, usability } from './handle.ts'
 import type { DownloadOptions } from './run/options.ts'
-import { downloadLeftovers } from './run/release.ts'
+import { downloadLeftovers } from './run/finish.ts'
 import { type Downloaded, downloadResults, type DownloadSource } from './run/return.ts'
 import { below } from './run/start.ts'
 

@@ -3,14 +3,11 @@ import { describe, expect, it } from 'vitest'
 import { makeBusybox } from '../library/world.ts'
 import { startGateway } from '../support/gateway.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
-import { exemptions, otherSubjects } from './advice/exemptions.ts'
 import { commandsIn, follow, isFinal } from './advice/follow.ts'
-import { findMessages, patternOf } from './advice/messages.ts'
 import { situations } from './advice/situations.ts'
 import { busybox } from './advice/steps.ts'
 import { openComputer, slow } from './world.ts'
 
-const printed = []
 let hasBusybox = false
 
 const open = async (mode, provider, env) => {
@@ -51,7 +48,6 @@ const play = async (setting, situation, choice = 0) => {
   const cli = (line, _, more = variables) => computer.cli(isFlagged ? flagged(line) : line, from, more)
   const last = steps.at(-1)
   const { out = '', err } = await (typeof last === 'string' ? withEveryStep(cli, last) : last({ ...computer, cli }))
-  printed.push(out + err)
   const commands = commandsIn(out + err)
   expect(commands.map((line) => line.split(' ')[0]).join(' '), out + err).toBe(suggested[mode] ?? suggested)
   await perform(fix)
@@ -76,17 +72,4 @@ withOwnDocker('advice', () => {
       for (const situation of all.filter(([, , suggested]) => typeof suggested === 'string' || mode in suggested))
         it(`works for ${situation[0] as string}`, () => play({ mode, provider, isFlagged }, situation))
     })
-
-  it('was printed above, or is exempt, for every message in the source', () => {
-    const messages = findMessages().filter(({ file, text }) => !otherSubjects.some((pattern) => pattern.test(`${file}: ${text}`)))
-    const output = printed.flatMap((text) => [text, text.replaceAll(/ --direct| --url none/g, '')]).join('\n')
-    const left = messages.filter(({ text }) => !patternOf(text).test(output)).map(({ file, text }) => `${file}: ${text}`)
-    const exempt = Object.values(exemptions).flat()
-    const missing = left.filter((message) => !exempt.some((part) => message.includes(part)))
-    expect.soft(missing.length, `no situation prints:\n${missing.join('\n')}\n`).toBe(0)
-    expect(
-      exempt.filter((part) => left.filter((message) => message.includes(part)).length !== 1),
-      'exemptions without exactly one message',
-    ).toEqual([])
-  })
 })

@@ -1,9 +1,10 @@
 /** The real executable against moto, with a real guest behind the instance. */
-import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { boxAt } from '../cli/boxes/box.ts'
+import { instantFailure, mishaps } from '../cli/boxes/long-job.ts'
 import { awsCli, withAws } from '../support/aws/suite.ts'
 import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
 import { awsWithGuest } from '../support/guest/aws.ts'
@@ -77,6 +78,24 @@ withAws('aws', () => {
         await ok('stop', kept)
       },
     )
+
+    it.each(['brokered', 'direct'])('collects a detached job that fails at once, %s', { timeout: 240_000 }, async (mode) => {
+      await setUp(mode)
+      await instantFailure(box, ['--provider', 'aws'])
+      await nothingIsLeft()
+    })
+
+    it.each(['brokered', 'direct'])('collects a detached job through mishaps, %s', { timeout: 600_000 }, async (mode) => {
+      await setUp(mode)
+      await mishaps(box, ['--provider', 'aws'], () => {
+        const ssh = join(root, 'bin/ssh')
+        const working = readFileSync(ssh)
+        writeFileSync(ssh, '#!/bin/sh\necho "ssh: Network is unreachable" >&2; exit 255\n')
+        aws.guest().cut()
+        return () => writeFileSync(ssh, working)
+      })
+      await nothingIsLeft()
+    })
 
     it('outlives its first backstop once it is extended', { timeout: 300_000 }, async () => {
       await setUp('brokered')

@@ -205,7 +205,8 @@ export const replaceDetached = async (
   // A mistyped program must not stop the running command.
   if (ifRunning === 'replace') await requireProgram(connection, command)
   for (let tries = 1; ; tries += 1) {
-    if (ifRunning === 'replace' && (await killDetached(connection, 'replace', signal))) context.reporter.info('stopped the previous detached command')
+    if (ifRunning === 'replace' && (await killDetached(connection, 'replace', signal)))
+      context.reporter.info('stopped the previous detached command')
     const previous = await readDetached(connection, { signal }).catch(async (error: unknown) => {
       // The start reports a box that cannot be read, but it would also delete another branch's unread output.
       if (ifRunning === 'fail' && (await isUnreadOnOtherBranch(context, connection.lease)))

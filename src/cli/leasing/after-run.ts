@@ -52,25 +52,35 @@ export const reportSyncBack = async (
   cli.say(caveat + fetchAdvice(holder, latest))
 }
 
+/** The advice has the id, because a repeated command could find another lease by the slug. */
+const adviseFollowing = ({ cli, handle, options }: Run): void => {
+  const { id, keep } = handle.lease
+  const downloads = (options.skippedDownloads ?? []).map((path) => ` --download ${shellWord(path)}`).join('')
+  const required = options.downloadsAreOptional ? '' : downloads
+  const follow = `leasehold logs ${id} --follow${required}`
+  const results = required === '' ? 'its output' : 'its output and files'
+  const advice =
+    handle.isOwn && !keep
+      ? `to wait for the command, get ${results}, and then delete the box, run "${follow} --stop"`
+      : `get ${results} with "${follow}", release the lease with "leasehold stop ${id}"`
+  if (downloads === '') handle.holder.reporter.info(advice)
+  else cli.say(required === '' ? `${advice}. If the command produces the default downloads, give logs${downloads} too` : advice)
+}
+
 /** Prints the lease of a detached command, which then lives until its TTL. */
 export const leaveRunning = async (context: Run, result: RunResult): Promise<number> => {
-  const { cli, handle, options, flags } = context
+  const { cli, handle, flags } = context
   await handle.keepUntilTtl().catch(async (error: unknown) => {
     await releaseOrKeep(context, result)
     throw new CliError(`the command was started, but the idle timeout of ${handle.lease.id} could not be lifted: ${messageOf(error)}`)
   })
   const { lease } = handle
   const { reporter } = handle.holder
-  const name = lease.slug
   cli.show(flags, lease, () => `${lease.id}\n`)
   if (handle.endsByItself())
     reporter.info(`lease ${lease.id} (${lease.slug}) lives until its TTL at ${lease.expiresAt}, even after the command ends`)
   else cli.warn(endlessText(handle))
-  reporter.info(`read the output with "leasehold logs ${name} --follow", release the lease with "leasehold stop ${lease.id}"`)
-  if (options.skippedDownloads?.length)
-    cli.warn(
-      `--detach does not download the job's files; after it ends, fetch them with "${copyCommand(context, result, options.skippedDownloads)}"`,
-    )
+  adviseFollowing(context)
   return exitCodes.ok
 }
 

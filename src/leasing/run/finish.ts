@@ -10,7 +10,7 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import type { LeaseHandle } from '../handle.ts'
 import type { Holder } from '../holder.ts'
 import type { RunOptions } from './options.ts'
-import type { Results } from './return.ts'
+import type { Downloaded, Results } from './return.ts'
 import type { Leftovers, Started } from './start.ts'
 import type { Supervised } from './supervise.ts'
 
@@ -20,12 +20,16 @@ export interface RunResult extends CommandResult, Results {
   subfolder: string
 }
 
-const leftoversOf = ({ syncedBack, downloaded }: Results, wanted: readonly string[]): Leftovers => {
-  const edits = syncedBack.edits ?? ('why' in syncedBack ? 'unfinished' : 'saved')
-  if (downloaded.state === 'saved' || downloaded.state === 'not-wanted') return { edits, downloads: [] }
-  if (downloaded.state !== 'failed' || downloaded.missing.length === 0) return { edits, downloads: wanted }
-  return { edits, downloads: downloaded.missing, absent: downloaded.absent }
+export const downloadLeftovers = (downloaded: Downloaded, wanted: readonly string[]): Omit<Leftovers, 'edits'> => {
+  if (downloaded.state === 'saved' || downloaded.state === 'not-wanted') return { downloads: [] }
+  if (downloaded.state !== 'failed' || downloaded.missing.length === 0) return { downloads: wanted }
+  return { downloads: downloaded.missing, absent: downloaded.absent }
 }
+
+const leftoversOf = ({ syncedBack, downloaded }: Results, wanted: readonly string[]): Leftovers => ({
+  edits: syncedBack.edits ?? ('why' in syncedBack ? 'unfinished' : 'saved'),
+  ...downloadLeftovers(downloaded, wanted),
+})
 
 /** After a lost connection, the box may have results even if the run named none. Never throws, so that the command's status is kept. */
 const noteLostCommand = ({ holder, lease }: LeaseHandle, end: CommandResult): void => {

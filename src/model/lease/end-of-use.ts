@@ -4,7 +4,7 @@ export interface EndFacts {
   /** The lease was created for this use alone. */
   isOwn: boolean
   /** `stopped`: its TTL has stopped it, and it still has its files. `lost`: it is gone, or was dead before the command. */
-  box: 'usable' | 'stopped' | 'retained' | 'lost'
+  box: 'usable' | 'stopped' | 'retained' | 'held' | 'busy' | 'lost'
   /** `unknown`: it may still be running. */
   command: 'none' | 'succeeded' | 'failed' | 'interrupted' | 'unknown'
   /** `unsaved`: results that were to be brought home may exist only in the box. */
@@ -14,7 +14,7 @@ export interface EndFacts {
 }
 
 /** `running`: the command may still be running. `shared`: the lease has a reuse name, or existed before this use. */
-export type LeaveReason = 'lost' | 'stopped' | 'retained' | 'unsaved' | 'running' | 'shared' | 'kept' | 'kept-on-failure'
+export type LeaveReason = 'lost' | 'stopped' | 'retained' | 'held' | 'busy' | 'unsaved' | 'running' | 'shared' | 'kept' | 'kept-on-failure'
 
 export type EndOfUse = { action: 'release' } | { action: 'leave'; reason: LeaveReason }
 
@@ -32,7 +32,7 @@ const whyWanted = ({ isOwn, box, command, results, keep }: EndFacts): LeaveReaso
 
 export const decideEnd = (facts: EndFacts): EndOfUse => {
   if (facts.box === 'lost') return facts.isOwn ? release : leave('lost')
-  if (facts.box === 'retained') return leave('retained')
+  if (facts.box === 'retained' || facts.box === 'held' || facts.box === 'busy') return leave(facts.box)
   const reason = whyWanted(facts)
   // A CI runner gets no later command that would clean up.
   if (facts.box === 'stopped') return facts.isCi && reason === null ? release : leave('stopped')

@@ -29,7 +29,7 @@ const isDeleted = async ({ computer, lease, now }) => {
   expect(await computer.boxes()).not.toHaveProperty(lease.slug)
   expect((await computer.json('admin simulate list')).filter(({ id }) => id === lease.cloudID)).toEqual([])
 }
-const names = ({ out, lease }) => expect(out).toContain(lease?.id ?? '')
+const names = ({ out, lease }) => expect(out).toMatch(lease?.id ?? /^no /i)
 const prints =
   (pattern) =>
   ({ out }) =>
@@ -52,6 +52,8 @@ const hasResult = (...folder) => expect(readFileSync(resolve(...folder, 'result'
 const effects = [
   [/^run .*--sync-back/, ({ folder }) => hasResult(folder)],
   [/^run .*--detach/, ({ computer, lease }) => computer.ok(`logs ${lease.id} --follow`).then(prints('ran'))],
+  [/^logs .*--stop/, isDeleted],
+  [/^logs .*--download/, ({ err }) => hasResult(/downloaded 1 file to (\S+)/.exec(err)[1])],
   [/^(run|ssh|logs) /, prints(/^ran$/m)],
   [/^kill /, ({ computer, lease }) => computer.ok(`run --id ${lease.id} --detach -- true`)],
   [/^cp /, ({ folder, line }) => hasResult(folder, line.split(' ')[2])],

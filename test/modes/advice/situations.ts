@@ -252,7 +252,7 @@ const local = [
   ['a new lease', [warm], 'run stop'],
   ['a new box for reuse', ['run --reuse dev -- true'], 'stop'],
   ['a kept run', ['run --keep -- true'], 'run stop'],
-  ['a detached run', ['run --detach -- echo ran'], 'logs stop'],
+  ['a detached run', ['run --detach -- echo ran'], 'logs'],
   ['a kept, detached run', ['run --keep --detach -- echo ran'], { direct: 'stop logs' }],
   ['no detached command', [warm, 'logs one'], 'run'],
   ['a second detached command', [detach, 'run --id one --detach -- true'], 'kill'],
@@ -332,7 +332,7 @@ const docker = [
   [
     "a detached job's downloads",
     [useBusybox, make, repoFile({ jobs: { build: { run: 'echo ran', download: ['result'] } } }), 'run --id one --detach --job build'],
-    'logs stop cp',
+    'logs stop',
   ],
   ['a removal on a reset Engine', [warm, resetEngine, tryTo(stop), removal('show')], { direct: 'backend admin' }],
   ["a killed run's edits in a named box", [...checkout, killRun('dev'), 'stop --reuse dev'], 'run stop'],

@@ -1,0 +1,69 @@
+/** `logs --follow --download --stop` on local boxes. `system/aws-guest` repeats its main cases over SSH. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { openWorkTree } from '../modes/work-tree-world.ts'
+import { modes, openComputer, slow } from '../modes/world.ts'
+import { withDocker } from '../support/services/docker-suite.ts'
+import { rowsOfTier, tier } from '../support/tiers.ts'
+import { boxAt, inProcess } from './boxes/box.ts'
+import { detachJob, instantFailure, mishaps } from './boxes/long-job.ts'
+
+describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mode) => {
+  const open = async () => {
+    const { root, environment } = await openComputer(mode, { provider: 'process' })
+    return inProcess(boxAt(root, null, environment))
+  }
+
+  it('is released after an instant failure', async () => instantFailure(await open(), []))
+  it.runIf(tier === 'release')('is released only after its end, with all results saved', async () => mishaps(await open(), []))
+
+  it('stays after a success without the path, and is released by the printed advice', async () => {
+    const box = await open()
+    box.write({ '.leasehold.yml': JSON.stringify({ jobs: { train: { run: 'echo 1 > model', download: ['model'] } } }), 'sub/file': '' })
+    const job = await detachJob(box, ['--job', 'train', '--trust'])
+    expect(await job.collect('typo')).toMatchObject({ status: 125, err: expect.stringContaining('was not released') })
+    const advice = /"leasehold (logs .*)"/.exec(job.started.err)[1].split(' ')
+    expect(await box.cli(advice, { cwd: join(box.root, 'b') })).toMatchObject({ status: 2, err: expect.stringContaining('claimed') })
+    expect(await box.cli([...advice, '--download-to', job.saved], { cwd: join(box.folder, 'sub') })).toMatchObject({ status: 0 })
+    expect([job.read('model'), await job.state()]).toEqual(['1\n', 'released'])
+  })
+
+  it.each([
+    ['--reuse=dev', 'reuse name'],
+    ['--keep', 'marked keep'],
+  ])('stays with %s', async (flag, why) => {
+    const job = await detachJob(await open(), [flag], 'true')
+    expect(job.started.err).not.toContain('--stop')
+    expect(await job.collect()).toMatchObject({ status: 0, err: expect.stringContaining(why) })
+    expect(await job.state()).toBe('active')
+  })
+
+  it('stays while another command runs, and once it is retained', async () => {
+    const box = await open()
+    const job = await detachJob(box, [], 'true')
+    const other = box.start([...box.prefix.with(4, job.id), 'sh', '-c', 'echo up; cat'])
+    await other.printed('up')
+    expect(await job.collect()).toMatchObject({ status: 0, err: expect.stringContaining('still using') })
+    other.child.stdin.end()
+    expect(await other.ended).toMatchObject({ status: 0 })
+    await job.ok(`stop ${job.id} --retain`)
+    expect(await job.collect()).toMatchObject({ status: 0, err: expect.stringMatching(/is retained|marked keep/) })
+  })
+})
+
+withDocker('a job in a box that its TTL has stopped', () => {
+  it.runIf(tier === 'release').each([
+    ['echo 1 > a.csv', 0, {}],
+    ['sleep 600', 125, { job: 'stopped' }],
+  ])('is collected only if "%s" had ended', slow, async (script, status, left) => {
+    const { root, home, ok, cli, pass, boxes } = await openWorkTree('direct')
+    home('mkdir sub; touch sub/file')
+    await ok(`run --detach --no-reuse --slug job -- ${script}`, 'a/sub')
+    if (status === 0) await ok('logs job --follow')
+    await pass(100)
+    expect(await cli('logs job --follow --download *.csv --download-to saved --stop')).toMatchObject({ status })
+    expect(await boxes()).toEqual(left)
+    if (status === 0) expect(readFileSync(join(root, 'a/saved/a.csv'), 'utf8')).toBe('1\n')
+  })
+})
