@@ -1,4 +1,4 @@
-/** From saving a file until a container reads it: the installed `run --watch`, beside `docker compose watch` on the same Engine. */
+/** From saving a file until a container reads it: the installed `run --watch`, beside `docker compose watch` and a bind mount on the same Engine. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -81,7 +81,8 @@ export const watch = async (database: BenchDatabase): Promise<Row[]> => {
   const stopAll = () => Promise.all(started.splice(0).map(({ child, ended }) => child.kill('SIGINT') && ended))
   try {
     makeBusybox(world.root, engine.host, image)
-    const [own, theirs] = ['leasehold', 'compose'].map((name) => join(world.root, name))
+    const [own, theirs, mounted] = ['leasehold', 'compose', 'mounted'].map((name) => join(world.root, name))
+    mkdirSync(join(mounted, 'src'), { recursive: true })
     for (const folder of [own, theirs]) writeDependencies(folder)
     const develop = { watch: [{ action: 'sync', path: '.', target: '/work', ignore: ['node_modules/'] }] }
     const app = { image, working_dir: '/work', command: ['sleep', '1d'], stop_signal: 'SIGKILL', develop }
@@ -96,15 +97,17 @@ export const watch = async (database: BenchDatabase): Promise<Row[]> => {
       const composeWatch = start(theirs, composeProgram, 'watch', '--no-up')
       const composeReader = start(theirs, 'docker', 'exec', 'compose-app-1', 'sh', '-c', reader)
       await until(() => run.said.out !== '' && /Watch enabled/.test(composeWatch.said.out + composeWatch.said.err), 'both watch', 300_000)
-      const times = { own: [], theirs: [] }
+      const mountReader = start(mounted, 'docker', 'run', '--rm', '-v', `${mounted}:/work`, image, 'sh', '-c', `trap exit INT; ${reader}`)
+      const times = { own: [], theirs: [], mounted: [] }
       for (let round = 0; round <= rounds; round++) {
         await sleep(round === 0 ? 5000 : 500)
         times.own.push(await timeEdit(own, run))
         await sleep(500)
         times.theirs.push(await timeEdit(theirs, composeReader))
+        times.mounted.push(await timeEdit(mounted, mountReader))
       }
-      const [ms, composeMs] = Object.values(times).map((all) => Math.round(median(all.slice(1))))
-      const figures = { ms, composeMs, ratio: Number((ms / composeMs).toFixed(2)) }
+      const [ms, composeMs, mountMs] = Object.values(times).map((all) => Math.round(median(all.slice(1))))
+      const figures = { ms, composeMs, mountMs, ratio: Number((ms / composeMs).toFixed(2)) }
       rows.push({ bench: 'watch', database: '-', what: `one edit among ${files} files`, target, figures })
       execFileSync('docker', ['restart', 'compose-app-1'], { env })
       if (files === '5000')
