@@ -57,13 +57,15 @@ const makeApp = async (app, host) => {
 it.runIf(tier === 'release')('the first block installs what it needs in a fresh clone', slow, async () => {
   const clone = join(folder, 'clone')
   await sh(root, `mkdir ${clone}; git ls-files -z | tar --null -T - -c | tar -x -C ${clone}`)
-  const { stdout, stderr } = await sh(clone, `${steps[0]}\nleasehold list --json`)
-  expect(stderr + stdout).toMatch(/^setup: .*^Linux .*"state": "gone"/ms)
+  const { stdout, stderr } = await sh(clone, steps[0])
+  expect(stderr + stdout).toMatch(/^setup: .*^Backend local passed/ms)
 })
 
 withOwnDocker('the opening', () =>
   it.runIf(tier !== 'release')('works in its order, and no block changes what an earlier one does', slow, async () => {
-    const [local, docker, start, trial, quoted, ...untested] = steps
+    // test/rehearsal/local.test.ts covers the first command and its output.
+    const local = `${/`(export PATH.*?)`/.exec(readme)[1]}\nleasehold run -- uname -a\n`
+    const [, , docker, start, trial, quoted, ...untested] = steps
     expect(untested).toEqual([])
     const [{ host }, port] = [await dockerEngine(), await freePort()]
     await makeApp(join(folder, 'my-app'), host)

@@ -27,7 +27,10 @@ it("passes the README's command, and inherits none of the user's coordinator set
   computer.write({ '../.config/leasehold/leasehold.yml': JSON.stringify(settings) })
   await computer.ok(['backend', 'list'])
 
-  expectPass(await computer.ok([...words, '--report', 'report.json']))
+  const output = await computer.ok([...words, '--report', 'report.json'])
+  expectPass(output)
+  const withoutIds = (text) => text.replaceAll(/\b(\w{12}-\d|rm_\w+)/g, 'ID')
+  expect(withoutIds(output)).toContain(withoutIds(/```text\n(.*?)```/s.exec(readme)[1]))
   expect([computer.rehearsals(), requests, ['simulated.db', 'admin.token'].filter((name) => existsSync(join(root, name)))]).toEqual([
     [],
     [],

@@ -178,8 +178,8 @@ describe('a service with a keep label', { timeout: 120_000 }, () => {
     const text = pruneSweepText(wire(await w.sweep()), 0)
     expect(text).toContain('service shop_kept protects the whole release: it has the keep label DoNotDelete; to let prune delete it, run')
     expect(text).not.toContain('shop_default is kept')
-    // syncPolicy.prune deletes without that flag, so the heading must not suggest that pruning is off.
-    expect(text).not.toContain('--prune off')
+    // syncPolicy.prune deletes without the flag --prune, so the heading does not mention it.
+    expect(text.split('\n')[0]).not.toContain('--prune')
     expect(w.names()).toEqual(['shop_app', 'shop_default', 'shop_kept'])
   })
 
