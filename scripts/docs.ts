@@ -76,7 +76,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   leaseCheckSeconds: { flag: null, text: 'How often the machines of active leases are checked, in every sweep mode.' },
   autoCleanup: {
     flag: null,
-    text: 'In direct mode, how long after its expiry a stopped Docker or `process` box is [deleted automatically](../guide/direct.md#delete-expired-boxes), or `off`. Unless it is set, the box of a work tree stays for a week.',
+    text: "In direct mode, how long a stopped Docker or `process` box [waits](../reference/direct.md#waiting-rules) for its deletion, or `off`. Default: a week for a work tree's box, else an hour. A duration replaces both.",
   },
   synchronousFailover: {
     flag: null,

@@ -3,10 +3,10 @@ import type { Command } from 'commander'
 import { claimedLease } from '../box/lease/get.ts'
 import { ApiError } from '../client/errors.ts'
 import type { HoldView } from '../model/wire/index.ts'
-import { keepClaims } from './leasing/claim-keeper.ts'
-import { resolveThisTree } from '../leasing/work-tree.ts'
+import type { Holder } from '../leasing/holder.ts'
+import { resolveWholeBranch } from '../leasing/work-tree.ts'
 import { holderOf } from './leasing/box-context.ts'
-import { act, type Cli } from './support/cli.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
@@ -49,20 +49,37 @@ export const define = (command: Command, cli: Cli): void => {
     .alias('delete')
     .summary('Remove a hold')
     .description('Remove a hold.')
-    .argument('<id>', "the hold's ID, or the name of a lease or resource with only one hold")
+    .argument('<id>', 'the hold\'s ID, the name of a lease or resource with only one hold, or "." for every box of this branch')
   withJson(withConnection(remove))
   examples(remove, 'hold remove hd_0190f3c2a1b47d4c8e5f60718293a4b5')
   act(remove, async (flags, name = '') => {
     const session = await cli.session(flags)
     const { client } = session
-    const id = await resolveThisTree(holderOf(cli, session, flags), name)
-    // A second removal changes nothing. Only the text output points that out.
-    const before = flags.json ? undefined : await findHold(client, id)
-    const { body } = await client.call<{ hold?: HoldView }>('DELETE', `/v1/holds/${segment(id)}`)
-    cli.show(flags, body.hold ?? body, () =>
-      before?.removedAt ? `Hold ${id} was already removed at ${before.removedAt}.\n` : `Removed hold ${body.hold?.id ?? id}.\n`,
-    )
+    const targets = await resolveWholeBranch(holderOf(cli, session, flags), name)
+    for (const [at, id] of (await heldAmong(client, targets)).entries()) {
+      // A second removal changes nothing. Only the text output points that out.
+      const before = flags.json ? undefined : await findHold(client, id)
+      const { body } = await client.call<{ hold?: HoldView }>('DELETE', `/v1/holds/${segment(id)}`)
+      const text = before?.removedAt ? `Hold ${id} was already removed at ${before.removedAt}.` : `Removed hold ${body.hold?.id ?? id}.`
+      showHold(cli, flags, { hold: body.hold ?? body, text, isFirst: at === 0 })
+    }
   })
+}
+
+/** `--json` prints one object, so it reports further holds on stderr. */
+const showHold = (cli: Cli, flags: Flags, { hold, text, isFirst }: { hold: object; text: string; isFirst: boolean }): void => {
+  if (flags.json && !isFirst) cli.say(text)
+  else cli.show(flags, hold, () => `${text}\n`)
+}
+
+/** Those of a branch's leases that have a hold. Without any, the first one remains, so that its removal reports that. */
+const heldAmong = async (client: Client, leaseIDs: string[]): Promise<string[]> => {
+  if (leaseIDs.length === 1) return leaseIDs
+  const { holds } = await client.get<{ holds: HoldView[] }>('/v1/holds')
+  const holdsOn = (id: string): number => holds.filter(({ targetID }) => targetID === id).length
+  // A lease with several holds is refused. It comes first, so that no hold is removed then.
+  const held = leaseIDs.filter((id) => holdsOn(id) > 0).toSorted((a, b) => holdsOn(b) - holdsOn(a))
+  return held.length > 0 ? held : leaseIDs.slice(0, 1)
 }
 
 const findHold = async (client: Client, id: string): Promise<HoldView | undefined> =>
@@ -86,7 +103,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     )
     .argument(
       '<target>',
-      'lease ID or slug, box record ID (in_...), a name or ID that Docker or the cloud shows, or provider/location/native-id; other targets need --type',
+      'lease ID or slug, "." for every box of this branch, box record ID (in_...), a name or ID that Docker or the cloud shows, or provider/location/native-id; other targets need --type',
     )
     .option('--type <type>', types.join(', '))
     .option('--reason <text>', 'reason, shown on every blocked deletion (required)')
@@ -101,34 +118,37 @@ const defineAdd = (command: Command, cli: Cli): void => {
   act(command, async (flags, name = '') => {
     if (!flags['reason']) throw usageError('--reason TEXT is required')
     const session = await cli.session(flags)
-    const { client } = session
     const holder = holderOf(cli, session, flags)
-    const target = await resolveThisTree(holder, name)
-    const targetType = typeOf(target, flags['type'])
-    const body = {
-      targetType,
-      reason: flags['reason'],
-      ...(flags['for'] === undefined ? {} : { durationSeconds: flags['for'] }),
+    for (const [at, target] of (await resolveWholeBranch(holder, name)).entries()) {
+      const hold = await addHold(holder, target, flags)
+      if (at === 0) for (const warning of holdWarnings(session)) cli.warn(warning)
+      if (hold.warning !== undefined) cli.warn(hold.warning)
+      const text = `Added hold ${hold.id} on ${hold.targetType} ${hold.targetID}${hold.until === null ? '' : ` until ${hold.until}`}.`
+      showHold(cli, flags, { hold, text, isFirst: at === 0 })
     }
-    const add = async (targetID: string): Promise<HoldView> =>
-      (await client.call<{ hold: HoldView }>('POST', '/v1/holds', { body: { ...body, targetID } })).body.hold
-    const hold = await add(target).catch(async (error: unknown) => {
-      if (targetType !== 'lease') throw error
-      const elsewhere = error instanceof ApiError && error.status === 404 && otherModeText(holder, target)
-      if (elsewhere) throw new CliError(elsewhere, exitCodes.notFound)
-      return add((await claimedLease(error, client, target, keepClaims(cli, session).store)).id)
-    })
-    const elsewhere = hold.targetType === 'resource' && otherModeText(holder, hold.targetID)
-    if (elsewhere) {
-      await client.call('DELETE', `/v1/holds/${segment(hold.id)}`)
-      throw new CliError(`no hold was added, because ${elsewhere}`, exitCodes.notFound)
-    }
-    for (const warning of holdWarnings(session)) cli.warn(warning)
-    if (hold.warning !== undefined) cli.warn(hold.warning)
-    cli.show(
-      flags,
-      hold,
-      () => `Added hold ${hold.id} on ${hold.targetType} ${hold.targetID}${hold.until === null ? '' : ` until ${hold.until}`}.\n`,
-    )
   })
+}
+
+const addHold = async (holder: Holder, target: string, flags: Flags): Promise<HoldView> => {
+  const { client } = holder
+  const targetType = typeOf(target, flags['type'])
+  const body = {
+    targetType,
+    reason: flags['reason'],
+    ...(flags['for'] === undefined ? {} : { durationSeconds: flags['for'] }),
+  }
+  const add = async (targetID: string): Promise<HoldView> =>
+    (await client.call<{ hold: HoldView }>('POST', '/v1/holds', { body: { ...body, targetID } })).body.hold
+  const hold = await add(target).catch(async (error: unknown) => {
+    if (targetType !== 'lease') throw error
+    const elsewhere = error instanceof ApiError && error.status === 404 && otherModeText(holder, target)
+    if (elsewhere) throw new CliError(elsewhere, exitCodes.notFound)
+    return add((await claimedLease(error, client, target, holder.claims)).id)
+  })
+  const elsewhere = hold.targetType === 'resource' && otherModeText(holder, hold.targetID)
+  if (elsewhere) {
+    await client.call('DELETE', `/v1/holds/${segment(hold.id)}`)
+    throw new CliError(`no hold was added, because ${elsewhere}`, exitCodes.notFound)
+  }
+  return hold
 }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { invalidInput } from '../box/errors.ts'
 import type { LeaseRequest } from '../client/create.ts'
-import { messageOf, ApiError } from '../client/errors.ts'
+import { messageOf } from '../client/errors.ts'
 import { leasePath } from '../client/leases.ts'
 import { hex } from '../lib/ids.ts'
 import { cappedFields } from '../model/lease/clocks.ts'
@@ -11,7 +11,6 @@ import type { BackendView, LeaseAnswer, LeaseView } from '../model/wire/index.ts
 import { providerNames } from '../providers/registry.ts'
 import { createClaimedLease, type Created } from './create.ts'
 import type { Direct } from './direct/types.ts'
-import { overdueCommand } from '../model/direct/overdue.ts'
 import type { Holder } from './holder.ts'
 import { autoCleanupOf } from './session.ts'
 
@@ -30,6 +29,8 @@ export interface AcquireOptions {
   beforeCreate?: (() => Promise<void>) | undefined
   /** Cancels the create, which then throws the signal's reason. */
   signal: AbortSignal
+  /** Called in direct mode with the lease that has lost the reuse name. */
+  onReplaced?: (leaseID: string) => void
   /** Called about once a second with the provider's current step. */
   onProgress?: ((progress: string | undefined) => void) | undefined
 }
@@ -88,30 +89,16 @@ const createDirectly = async (
   request: LeaseRequest,
   options: AcquireOptions & { id: string },
 ): Promise<Created> => {
-  const { fixedID, signal, id, intent, isForCommand } = options
+  const { fixedID, signal, id, intent, isForCommand, onReplaced } = options
   if (process.platform !== 'linux' && !request.provider && !request.backend) await requireRemoteDefault(holder)
   if (options.usersImage) direct.usersImages.add(options.usersImage)
-  const autoCleanup = autoCleanupOf(holder)
-  const { graceMs } = autoCleanup
-  const startedAt = performance.now()
-  // Neither a failed cleanup nor a failed reminder may lose the new lease.
-  const clean = async (): Promise<void> => {
-    // Only what was due before the create, so that even a short grace period spares the box that has just lost its name.
-    const tookMs = performance.now() - startedAt
-    if (graceMs !== null) await direct.cleanBeside(request, graceMs + tookMs, (line) => holder.reporter.info(line)).catch(() => {})
-  }
-  const input = { ...request, intent, isForCommand, autoCleanup, ...(fixedID && { leaseID: fixedID }) }
-  const answer = await direct.create(input, signal, id).catch(async (error: unknown) => {
-    // Old boxes may have used up the disk or the networks.
-    if (error instanceof ApiError && error.code === 'create_failed' && !signal.aborted) await clean()
+  const input = { ...request, intent, isForCommand, onReplaced, autoCleanup: autoCleanupOf(holder), ...(fixedID && { leaseID: fixedID }) }
+  const answer = await direct.create(input, signal, id).catch((error: unknown) => {
     if (!signal.aborted) throw error
     holder.reporter.notice(messageOf(error))
     throw signal.reason
   })
   reportChanges(holder, request, answer)
-  await clean()
-  const expired = await direct.expiredBoxes(graceMs, answer.lease.backend).catch(() => null)
-  if (expired?.overdue.length) holder.notify({ code: 'expired_boxes', count: expired.overdue.length, command: overdueCommand(expired) })
   return { lease: answer.lease, leaseToken: null, reused: answer.reused }
 }
 

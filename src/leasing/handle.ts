@@ -8,13 +8,14 @@ import { hasEnded, leasePath } from '../client/leases.ts'
 import { capSeconds, hardEnd } from '../model/lease/clocks.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { type AcquireOptions, createLease } from './acquire.ts'
+import { cleanBeside, reportOverdue } from './clean-beside.ts'
 import { type Created, cancelUnsent } from './create.ts'
 import type { Holder } from './holder.ts'
 import { type Collector, collectorOf } from './mode.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
 import { type Acquired, type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
 import { reportEarlierEdits } from './unreturned.ts'
-import { hasRunningBox, reportNewVariant, resolveThisTree, type TreeRequest, withTreeName } from './work-tree.ts'
+import { earlierVariants, hasRunningBox, reportNewVariant, resolveThisTree, type TreeRequest, withTreeName } from './work-tree.ts'
 
 export interface Extension {
   bySeconds: number
@@ -130,10 +131,22 @@ export const acquireLease = async (holder: Holder, given: TreeRequest, options: 
   const request = await withTreeName(holder, given)
   const createAgain = (signal: AbortSignal): Promise<Created> => createLease(holder, request, { ...options, fixedID: null, signal })
   if (options.beforeCreate && !(await hasRunningBox(holder, request))) await options.beforeCreate()
-  const created = await createLease(holder, request, options)
+  const isOfTree = request.reuse !== given.reuse
+  /** The boxes that this request tells the user about, which its cleanup must not delete. */
+  const named: string[] = []
+  const created = await createLease(holder, request, { ...options, onReplaced: (id) => named.push(id) }).catch(async (error: unknown) => {
+    // Old boxes may have used up the disk or the networks. The user may also undo a change, and return to an earlier box.
+    if (holder.direct && error instanceof ApiError && error.code === 'create_failed') {
+      const earlier = isOfTree ? await earlierVariants(holder, request).catch(() => null) : []
+      if (earlier) await cleanBeside(holder, request, [...named, ...earlier])
+    }
+    throw error
+  })
   // A failed explanation must not lose the new lease.
-  if (request.reuse !== given.reuse && !created.reused) await reportNewVariant(holder, created.lease, options.installs).catch(() => {})
-  if (request.reuse !== undefined && !created.reused) await reportEarlierEdits(holder)
+  if (isOfTree && !created.reused) named.push(...(await reportNewVariant(holder, created.lease, options.installs).catch(() => [])))
+  if (request.reuse !== undefined && !created.reused) named.push(...(await reportEarlierEdits(holder)))
+  await cleanBeside(holder, request, named)
+  await reportOverdue(holder, created.lease.backend)
   return handleOf(holder, created, createAgain)
 }
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { hostname, networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { withLeaseTokens } from '../client/lease-token.ts'
-import type { AutoCleanup } from '../model/direct/auto-cleanup.ts'
+import { type AutoCleanup, shortWaitMs } from '../model/direct/wait.ts'
 import type { Settings } from '../model/settings/config.ts'
 import { readSeconds } from '../model/settings/readers.ts'
 import type { Direct } from './direct/types.ts'
@@ -25,16 +25,18 @@ export interface Session {
   direct?: Direct
 }
 
-/** How long automatic cleanup leaves an expired direct box; null if it is off. */
-export const autoCleanupMs = ({ settings: { autoCleanup } }: Pick<Session, 'settings'>): number | null => {
+export const autoCleanupOf = ({ settings: { autoCleanup } }: Pick<Session, 'settings'>): AutoCleanup => {
+  if (autoCleanup.value === null) return { kind: 'default' }
   const read = readSeconds(autoCleanup.value)
-  return read.ok ? read.value * 1000 : null
+  return read.ok ? { kind: 'timed', ms: read.value * 1000 } : { kind: 'off' }
 }
 
-export const autoCleanupOf = (session: Pick<Session, 'settings'>): AutoCleanup => ({
-  graceMs: autoCleanupMs(session),
-  isDefault: session.settings.autoCleanup.from === undefined,
-})
+/** The least time for which this command's automatic cleanup leaves an expired box; null if it is off. */
+export const autoCleanupMs = (session: Pick<Session, 'settings'>): number | null => {
+  const setting = autoCleanupOf(session)
+  if (setting.kind === 'off') return null
+  return setting.kind === 'timed' ? setting.ms : shortWaitMs
+}
 
 export type AdminToken =
   | { kind: 'token'; token: string; file: string }

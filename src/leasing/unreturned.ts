@@ -9,6 +9,7 @@ import { hardEnd } from '../model/lease/clocks.ts'
 import { keepsFiles } from '../model/lease/stopped.ts'
 import { type UnsavedEdits, unsavedPaths, unsavedText } from '../model/repo/unsaved.ts'
 import type { LeaseView } from '../model/wire/index.ts'
+import { noteReported } from './clean-beside.ts'
 import type { Holder } from './holder.ts'
 import { isOverdue } from './mode.ts'
 
@@ -57,6 +58,7 @@ export const warnOfEdits = async (holder: Holder, id: string): Promise<boolean> 
   const edits = await unreturnedEdits(holder, { id })
   if (edits.length === 0) return false
   const branchAdvice = edits.some(needsFetch) ? '. If you have changed branch, switch back first' : ''
+  await noteReported(holder, id)
   const lease = await getLease(holder.client, id)
   // Dropping the claim of an expired lease reports the loss.
   if (isGone(lease)) await holder.keeper.settle(lease)

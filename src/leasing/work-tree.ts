@@ -19,6 +19,7 @@ import {
   treePrefix,
 } from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
+import { noteReported } from './clean-beside.ts'
 import type { Holder } from './holder.ts'
 import { isOverdue } from './mode.ts'
 
@@ -84,6 +85,8 @@ export const branchOfName = async (holder: Holder, reuse: string): Promise<strin
 
 const pageSize = 500
 
+const byLastUse = (a: LeaseView, b: LeaseView): number => b.lastTouchedAt.localeCompare(a.lastTouchedAt)
+
 /** A retained box belongs to an ended lease, so it is never among these. */
 export const myLiveLeases = async (client: Holder['client']): Promise<LeaseView[]> => {
   const found = new Map<string, LeaseView>()
@@ -120,36 +123,67 @@ export const treeLeases = async (holder: Holder): Promise<LeaseView[]> => {
   return (await myLiveLeases(holder.client)).filter(({ reuse }) => reuse?.startsWith(prefix))
 }
 
+const myRecentLeases = async ({ client }: Holder): Promise<LeaseView[]> =>
+  (await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { mine: true, limit: pageSize } })).leases
+
+/** Returns a test of whether a lease is of this work tree's current branch, or shared by all its branches. */
+const branchTest = async (holder: Holder): Promise<(lease: LeaseView) => boolean> => {
+  const scopes = ['branch', 'worktree'] as const
+  const current = await Promise.all(scopes.map((reuseScope) => withTreeName(holder, { reuse: thisTree, reuseScope })))
+  const prefix = treePrefix(placeOf(holder))
+  return ({ reuse = '' }) => reuse.startsWith(prefix) && current.some((one) => !differingAspects(one.reuse ?? '', reuse).includes('branch'))
+}
+
 /**
  * Turns `.` into the id of the lease that this work tree and branch used last. Any other name is returned as it is.
  * @param orDeleted also accepts a lease whose box is gone
  */
 export const resolveThisTree = async (holder: Holder, name: string, { orDeleted = false } = {}): Promise<string> => {
   if (name !== thisTree) return name
-  const scopes = ['branch', 'worktree'] as const
-  const current = await Promise.all(scopes.map((reuseScope) => withTreeName(holder, { reuse: thisTree, reuseScope })))
-  const prefix = treePrefix(placeOf(holder))
-  const isOfBranch = ({ reuse = '' }: LeaseView): boolean =>
-    reuse.startsWith(prefix) && current.some((one) => !differingAspects(one.reuse ?? '', reuse).includes('branch'))
+  const isOfBranch = await branchTest(holder)
   const leases = (await myLiveLeases(holder.client)).filter(isOfBranch)
-  const [latest] = leases.toSorted((a, b) => b.lastTouchedAt.localeCompare(a.lastTouchedAt))
+  const [latest] = leases.toSorted(byLastUse)
   if (latest) return latest.id
-  const recent = await holder.client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { mine: true, limit: pageSize } })
-  const last = recent.leases.find(isOfBranch)
+  const last = (await myRecentLeases(holder)).find(isOfBranch)
   if (last && (orDeleted || !isGone(last))) return last.id
   const earlier = last ? `; its last lease is ${last.state}: see "leasehold explain ${last.id}"` : ''
   throw new ApiError(404, { error: 'not_found', message: `this work tree has no active lease on this branch${earlier}` })
 }
 
-/** Says why a work tree that had a box got a new one. @param installs the caller is about to install dependencies in it */
-export const reportNewVariant = async (holder: Holder, created: LeaseView, installs = false): Promise<void> => {
+/** Like `resolveThisTree`, but for `.` adds every other box of the branch, including retained and held ones. */
+export const resolveWholeBranch = async (holder: Holder, name: string): Promise<string[]> => {
+  if (name !== thisTree) return [name]
+  const isOfBranch = await branchTest(holder)
+  const live = await myLiveLeases(holder.client)
+  const leases = [...live.toSorted(byLastUse), ...(await myRecentLeases(holder))]
+  const ids = leases.filter((lease) => isOfBranch(lease) && !isGone(lease)).map(({ id }) => id)
+  return ids.length > 0 ? [...new Set(ids)] : [await resolveThisTree(holder, name)]
+}
+
+/** The work tree's live leases, from the most similar to this name. Of equally similar ones, that which was used last comes first. */
+const compareVariants = async (holder: Holder, reuse: string): Promise<{ lease: LeaseView; differences: string[] }[]> =>
+  (await treeLeases(holder))
+    .map((lease) => ({ lease, differences: differingAspects(reuse, lease.reuse ?? '') }))
+    .toSorted((a, b) => a.differences.length - b.differences.length || byLastUse(a.lease, b.lease))
+
+/** The ids of the boxes that a request for a new one may replace: the most similar one, and those of its branch. */
+export const earlierVariants = async (holder: Holder, { reuse = '' }: LeaseRequest): Promise<string[]> =>
+  (await compareVariants(holder, reuse))
+    .filter(({ differences }, at) => at === 0 || !differences.includes('branch'))
+    .map(({ lease }) => lease.id)
+
+/**
+ * Says why a work tree that had a box got a new one.
+ * @param installs the caller is about to install dependencies in it
+ * @returns the ids of the leases that it names
+ */
+export const reportNewVariant = async (holder: Holder, created: LeaseView, installs = false): Promise<string[]> => {
   const { id, reuse = '' } = created
-  const others = (await treeLeases(holder)).filter((lease) => lease.id !== id)
-  const compared = others.map((lease) => ({ lease, differences: differingAspects(reuse, lease.reuse ?? '') }))
-  const [nearest] = compared.toSorted((a, b) => a.differences.length - b.differences.length)
+  const nearest = (await compareVariants(holder, reuse)).find(({ lease }) => lease.id !== id)
   // Under the same name, the create has already said why.
-  if (!nearest?.differences.length) return
+  if (!nearest?.differences.length) return []
   const { lease, differences } = nearest
+  await noteReported(holder, lease.id)
   const unkept = lease.expired ? 'has expired' : 'expires as usual'
   const end = lease.keep ? `is kept, and stays until "leasehold stop ${lease.id}"` : unkept
   const isEitherShared = [reuse, lease.reuse ?? ''].some(isSharedByBranches)
@@ -160,4 +194,5 @@ export const reportNewVariant = async (holder: Holder, created: LeaseView, insta
   holder.reporter.notice(`this work tree has a new box, because its ${names.join(' and ')} changed; ${lease.slug} ${end}`)
   if (installs && names.join() === 'branch' && (await currentBranch(holder)) !== '')
     holder.reporter.info('to give all branches one new box and one install, set "reuse: worktree" in .leasehold.yml')
+  return [lease.id]
 }

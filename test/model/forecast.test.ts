@@ -134,7 +134,7 @@ describe('without a coordinator', () => {
     ['no automatic cleanup', { autoCleanupAt: null }, ['box-expired 10', 'cleanup-run 10']],
     [
       'unsaved results',
-      { reasons: [{ reason: 'unsaved', until: now + 168 * hour }] },
+      { reasons: [{ reason: 'unsaved_results', until: now + 168 * hour }] },
       ['box-expired 10', 'cleanup-run 10080', 'next-box 10080'],
     ],
     ['a kept box', { labels: { keep: 'true' }, isKept: true }, []],

@@ -54,7 +54,7 @@ it.each([
   ['has output that was read', { detached: 'read' }, ['', '', '', 'output']],
   ["runs another computer's command", { readDetachedInBox: async () => 'unread' }, ['', 'detached', '', '']],
   ['does not answer', { readDetachedInBox: async () => 'unchecked' }, ['', 'unchecked', '', '']],
-  ['waits', { waits: { expiredAt: 0, waitMs: 1 } }, ['', '', '', 'waiting']],
+  ['waits', { waits: { since: 0, waitMs: 1 } }, ['', '', '', 'waiting']],
 ])('a box that %s', async (_state, box, expected) => {
   expect(await Promise.all(deleters.map((deleter) => reasonsOf(deleter, box)))).toEqual(expected)
 })

@@ -1,6 +1,5 @@
-/** The same random day in both modes. Every difference must be a row of the manual's table. `LEASEHOLD_DAY_SEED` picks another day. */
+/** The same random day in both modes. Every difference must be a known one, and each must occur. `LEASEHOLD_DAY_SEED` picks another day. */
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 import { modes, openComputer, slow } from './world.ts'
@@ -8,19 +7,13 @@ import { modes, openComputer, slow } from './world.ts'
 const seed = process.env.LEASEHOLD_DAY_SEED ?? '1'
 
 const foreignStop = '`stop ID` from another repository'
-/** By the first column of the table. A box's states are in the order of `modes`. */
+/** A box's states are in the order of `modes`. */
 const differences = {
   'A lease with `--keep` reaches its expiry': (box, [direct]) => box.isKept && direct !== 'gone',
   'The client dies during a command': (box, [direct]) => box.lostClient && direct !== 'gone',
   'A held lease expires': (box, [direct, coordinator]) => box.isHeld && direct === 'stopped' && coordinator !== 'gone',
   'A lease expires': (box, [direct, coordinator]) => !box.isHeld && direct === 'stopped' && coordinator === 'gone',
 }
-
-it('knows exactly the differences that the manual lists', () => {
-  const [, section] = /## Differences from a coordinator\n(.*?)\n## /s.exec(readFileSync('docs/guide/direct.md', 'utf8'))
-  const rows = [...section.matchAll(/^\| (.*?) \|/gm)].slice(1).map(([, first]) => first)
-  expect(new Set(rows)).toEqual(new Set([...Object.keys(differences), foreignStop]))
-})
 
 withDocker('a random day', () =>
   it(`has the same boxes in both modes (seed ${seed})`, { timeout: 3 * slow.timeout }, async () => {

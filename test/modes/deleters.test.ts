@@ -129,7 +129,7 @@ const callers = {
     mode: 'direct',
     steps: [
       [40, answering('n'), all, lasting],
-      [60, answering('n'), [...lasting, ...unsaved, ...detachedOutput], lasting],
+      [60, answering('n'), all, lasting],
       [0, answering('y'), [...lasting, ...unsaved], lasting],
       [7 * day, afterClient(twice('cleanup')), afterWeek, lasting],
     ],
@@ -137,10 +137,10 @@ const callers = {
   'Automatic cleanup': {
     mode: 'direct',
     steps: [
-      [80, askForBox, all],
-      [80, askForBox, [...lasting, ...unsaved, ...detachedOutput], all],
-      [7 * day - 100, afterClient(askForBox), [...afterWeek, ...detachedOutput], all],
-      [100, askForBox, afterWeek, all],
+      [160, askForBox, all],
+      [7 * day - 150, afterClient(askForBox), all],
+      [50, askForBox, [...lasting, ...detachedOutput], all],
+      [day, askForBox, afterWeek, all],
     ],
   },
   "A coordinator's expiry": { mode: 'coordinator', steps: [[100, () => {}, blocked]] },

@@ -11,7 +11,8 @@ import { fetchAdvice } from '../../leasing/unreturned.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
-import { waitsOf } from '../../model/direct/auto-cleanup.ts'
+import { notesOf } from '../../model/direct/auto-cleanup.ts'
+import { waitsOf } from '../../model/direct/wait.ts'
 import { decideEnd, type EndFacts, type EndOfUse } from '../../model/lease/end-of-use.ts'
 import { staysUntil } from '../../model/lease/stay.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
@@ -174,7 +175,8 @@ const reportUnsaved = async ({ cli, handle }: Run): Promise<void> => {
   if (!handle.endsByItself() || lease.state !== 'active') return
   try {
     const read = holder.claims.read(lease.id)
-    const waits = read.kind === 'claim' ? waitsOf(read.claim, { expiredAt: 0, wakes: false, graceMs: 0 }) : undefined
+    const waits =
+      read.kind === 'claim' ? waitsOf(notesOf(read.claim), { expiredAt: Date.parse(lease.expiresAt), reuse: lease.reuse }) : undefined
     const stays = await gatherStays(holder.claims, 'cleanup', { leaseID: lease.id, isKept: false, waits, readUse: () => 'none' })
     const until = staysUntil('cleanup', stays)
     if (until > Date.now()) cli.say(`cleanup spares the files of ${lease.id} until ${iso(until)}, unless you fetch its results first`)

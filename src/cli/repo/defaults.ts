@@ -149,6 +149,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
       reuse: (given.reuse ?? (applied.reuse && thisTree)) || undefined,
       reuseScope: wanted.reuse === 'worktree' ? 'worktree' : undefined,
       isRepositorysImage: applied.image !== undefined,
+      isRepositorysIdle: applied.idle !== undefined,
       ...(exclude?.length ? { exclude } : {}),
       sync: command === 'run' && syncs && sync !== 'git',
       syncGit: sync === 'git',

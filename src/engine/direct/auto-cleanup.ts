@@ -1,18 +1,10 @@
 /** Finds the work of automatic cleanup in the claims and the database, and postpones it. `cleanup.ts` does the work. */
-import {
-  type AutoCleanup,
-  automaticAt,
-  dueAt,
-  type DueFacts,
-  notesOf,
-  waitNotes,
-  wasJustTried,
-  withNotes,
-} from '../../model/direct/auto-cleanup.ts'
+import { automaticAt, dueAt, type DueFacts, expiredAtOf, notesOf, wasJustTried, withNotes } from '../../model/direct/auto-cleanup.ts'
 import { claimUse, isDirectClaim, isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import type { ExpiredBoxes } from '../../model/direct/overdue.ts'
 import { surelyReached } from '../../model/direct/time.ts'
+import { type AutoCleanup, isFirstReport, waitNotes } from '../../model/direct/wait.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { stayFor } from '../../model/lease/stay.ts'
@@ -95,11 +87,20 @@ const unlessLocked = ({ claims }: DirectRuntime, leaseID: string, work: (file: L
     if (!(error instanceof ClaimLockTimeout)) throw error
   })
 
+export interface DueOptions {
+  /** The caller's `autoCleanup`. */
+  graceMs: number
+  /** The ids of leases to skip. */
+  spared: readonly string[]
+}
+
 /** The leases on the request's backend that are due. They are marked, so that other commands leave them to this one. */
-export const takeDue = async (runtime: DirectRuntime, request: CreateInput, graceMs: number): Promise<string[]> => {
+export const takeDue = async (runtime: DirectRuntime, request: CreateInput, { graceMs, spared }: DueOptions): Promise<string[]> => {
   const { context, actor } = runtime
   const reached = surelyReached(await timeOf(runtime))
-  const overdue = (await expiredLeases(runtime, graceMs, reached)).filter((one) => isAutomatic(one, reached))
+  const overdue = (await expiredLeases(runtime, graceMs, reached)).filter(
+    (one) => isAutomatic(one, reached) && !spared.includes(one.lease.id),
+  )
   if (overdue.length === 0) return []
   const { backend } = await chooseBackend(context, actor, projectFor(actor, request.project), request)
   const now = await context.store.now()
@@ -128,14 +129,28 @@ export const abandonedKeptLeases = async (runtime: DirectRuntime): Promise<strin
   return found
 }
 
+/** Restarts the wait of an expired box at its first report. The claim is locked only for that, because a live box's may be busy. */
+export const markReported = async (runtime: DirectRuntime, leaseID: string): Promise<void> => {
+  const { lease } = await loadRecord(runtime, leaseID)
+  const now = await runtime.context.store.now()
+  const seen = runtime.claims.read(leaseID)
+  if (seen.kind !== 'claim' || !isReady(seen.claim)) return
+  if (!isFirstReport(notesOf(seen.claim), expiredAtOf(seen.claim, lease.expires_at), now)) return
+  await withClaim(runtime, leaseID, async (file) => {
+    const read = file.read()
+    if (read.kind === 'claim') file.write(read.claim, withNotes(read.claim, { reportedAt: String(now) }))
+  })
+}
+
 /** Starts another wait for a box that has lost its reuse name. @returns when automatic cleanup may delete it, in ms; null if never */
 export const markReplaced = (runtime: DirectRuntime, leaseID: string, setting: AutoCleanup): Promise<number | null> =>
   withClaim(runtime, leaseID, async (file) => {
     const read = file.read()
     if (read.kind !== 'claim' || notesOf(read.claim).autoCleanup === undefined) return null
     const now = await runtime.context.store.now()
-    const notes = { ...waitNotes(notesOf(read.claim), setting, { wakes: false }), replacedAt: String(now) }
+    const record = await loadRecord(runtime, leaseID)
+    const notes = { ...waitNotes(notesOf(read.claim), setting, record.lease), replacedAt: String(now) }
     const claim = file.write(read.claim, withNotes(read.claim, notes))
-    const at = automaticAt(await dueFactsOf(runtime, { ...(await loadRecord(runtime, leaseID)), claim }))
+    const at = automaticAt(await dueFactsOf(runtime, { ...record, claim }))
     return at === null ? null : Math.max(at, now)
   })

@@ -4,8 +4,8 @@
  */
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
-import { type AutoCleanup, defaultGraceMs, waitNotes, withNotes } from '../../model/direct/auto-cleanup.ts'
-import { isWakeable } from '../../model/direct/wake.ts'
+import { withNotes } from '../../model/direct/auto-cleanup.ts'
+import { type AutoCleanup, shortWaitWarnings, waitNotes } from '../../model/direct/wait.ts'
 import { defaultBootDeadlineSeconds } from '../../model/provision/boot.ts'
 import { claimRefusal, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
 import { readySinceCreation } from '../../model/direct/touch.ts'
@@ -23,7 +23,7 @@ import { abandonedKeptLeases } from './auto-cleanup.ts'
 import { ensureBackend, followEngine } from './backends.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, outOfReach } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
-import { namedDirectly, withName } from './reuse.ts'
+import { namedDirectly, type NamedOptions, withName } from './reuse.ts'
 import { runSteps, resume } from './run-steps.ts'
 import { finish, orderRollback } from './end.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, type LeaseRecord } from './record.ts'
@@ -41,6 +41,7 @@ export interface DirectInput extends CreateInput {
   /** A command follows, so the renewal of a reused box also marks it as running. A create never does. */
   isForCommand?: boolean | undefined
   autoCleanup?: AutoCleanup
+  onReplaced?: NamedOptions['onReplaced']
 }
 
 const rollbackWaitMs = 20_000
@@ -102,7 +103,7 @@ const provision = async (
   let claim = earlier
   try {
     const reserved = await loadRecord(runtime, file.leaseID)
-    const waits = waitNotes({}, autoCleanup, { wakes: isWakeable(reserved.lease) })
+    const waits = waitNotes({}, autoCleanup, reserved.lease)
     const notes = keepsFiles(reserved.lease) ? ({ autoCleanup: 'true', ...waits } as const) : {}
     claim ??= file.write(null, withNotes(claimFor(runtime, reserved, 'provisioning', await store.now()), notes))
     // A coordinator would wait for the account to become readable; a command fails at once.
@@ -134,7 +135,7 @@ const provision = async (
  */
 export const createDirect = async (
   runtime: DirectRuntime,
-  { intent = 'use', isForCommand = false, autoCleanup = { graceMs: defaultGraceMs, isDefault: true }, ...input }: DirectInput,
+  { intent = 'use', isForCommand = false, autoCleanup = { kind: 'default' }, onReplaced, ...input }: DirectInput,
   signal: AbortSignal,
   newID = `lh_${hex(6)}`,
 ): Promise<DirectCreated> => {
@@ -155,7 +156,7 @@ export const createDirect = async (
             context,
             actor,
             { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` },
-            namedDirectly(runtime, { intent, isForCommand, autoCleanup }),
+            namedDirectly(runtime, { intent, isForCommand, autoCleanup, onReplaced }),
           )
         : putLease(context, actor, leaseID, { ...input, ...key })
     const { lease, warnings, reused } = await reserve({}).catch((error: unknown) => {
@@ -164,6 +165,7 @@ export const createDirect = async (
     })
     if (reused) return { lease, warnings, reused }
     warnings.push(...notes)
+    if (keepsFiles(lease)) warnings.push(...shortWaitWarnings(autoCleanup, lease))
     const isArmed = (earlier === null || !isReady(earlier)) && (await provision(runtime, file, earlier, autoCleanup, signal))
     warnings.push(...(await engineWarnings(context, lease)))
     if (isArmed) return { lease: await viewDirect(runtime, leaseID), warnings }

@@ -1,8 +1,8 @@
 /** Gathers a direct box's reasons to stay from this computer's records. */
-import { type DueFacts, expiredAtOf, notesOf, waitsOf } from '../../model/direct/auto-cleanup.ts'
+import { type DueFacts, expiredAtOf, notesOf } from '../../model/direct/auto-cleanup.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
-import { isWakeable } from '../../model/direct/wake.ts'
+import { waitsOf } from '../../model/direct/wait.ts'
 import { isLive } from '../../model/lease/index.ts'
 import type { Use } from '../../model/lease/stay.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
@@ -40,9 +40,9 @@ export const useOf = ({ claims }: DirectRuntime, leaseID: string, lockWaitMs: nu
     })
 
 /** The end of the last hold that lasted beyond the move of the box's name. A hold without an end can be removed now at the earliest. */
-const holdEndOf = async (runtime: DirectRuntime, claim: Claim): Promise<number> => {
+const holdEndOf = async (runtime: DirectRuntime, claim: Claim): Promise<number | undefined> => {
   const { replacedAt } = notesOf(claim)
-  if (replacedAt === undefined) return -Infinity
+  if (replacedAt === undefined) return undefined
   const { store } = runtime.context
   const now = await store.now()
   const { lease, attempt } = await loadRecord(runtime, claim.leaseID)
@@ -50,7 +50,8 @@ const holdEndOf = async (runtime: DirectRuntime, claim: Claim): Promise<number> 
   const holds = await store.read((session) => listHolds(session, { project: null, all: true, now }))
   const own = holds.filter((row) => holdAmong([{ id: row.id, targetType: row.target_type, targetId: row.target_id }], target))
   const ends = own.map((row) => Math.min(row.removed_at ?? row.until_at ?? now, row.until_at ?? Infinity))
-  return Math.max(...ends.filter((end) => end >= Number(replacedAt)))
+  const later = ends.filter((end) => end >= Number(replacedAt))
+  return later.length > 0 ? Math.max(...later) : undefined
 }
 
 /**
@@ -60,7 +61,7 @@ const holdEndOf = async (runtime: DirectRuntime, claim: Claim): Promise<number> 
 export const dueFactsOf = async (runtime: DirectRuntime, record: DueRecord, graceMs = 0): Promise<DueFacts> => {
   const { claim, lease, use = 'none' } = record
   const recorded = recordedFacts(record)
-  const waits = waitsOf(claim, { expiredAt: recorded.expiredAt, wakes: isWakeable(lease), graceMs })
+  const waits = waitsOf(notesOf(claim), { expiredAt: recorded.expiredAt, reuse: lease.reuse, graceMs })
   const stays = await gatherStays(runtime.claims, 'automatic', {
     leaseID: lease.id,
     isKept: isKeptOnRecord(leaseFacts(lease)),

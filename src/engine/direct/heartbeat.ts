@@ -1,5 +1,6 @@
 /** Renews a direct lease: updates the box's labels, and writes a new revision of the claim. */
-import { type AutoCleanup, notesOf, waitNotes, withNotes } from '../../model/direct/auto-cleanup.ts'
+import { notesOf, withNotes } from '../../model/direct/auto-cleanup.ts'
+import { type AutoCleanup, waitNotes } from '../../model/direct/wait.ts'
 import { canWake, isWakeable, wakeAdvice } from '../../model/direct/wake.ts'
 import { expiresAt, hardEnd } from '../../model/lease/clocks.ts'
 import { type Claim, claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
@@ -126,7 +127,7 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
       await runtime.context.store.write((tx) => recordExtension(tx, runtime.actor, record.lease, to.ttlSeconds))
     const place = use?.kind === 'move' ? { repoRoot: runtime.repoRoot, claimedAt: claimTime(now) } : {}
     const notes = notesOf(claim)
-    const waits = notes.autoCleanup && input.autoCleanup && waitNotes(notes, input.autoCleanup, { wakes: isWakeable(record.lease) })
+    const waits = notes.autoCleanup && input.autoCleanup && waitNotes(notes, input.autoCleanup, record.lease)
     file.write(claim, {
       ...withNotes(claim, { ...waits, boxState: to.state }),
       ...place,

@@ -1,6 +1,6 @@
 /** Reuse by name in direct mode, where the callers of one name take turns under a kernel lock. */
 import { sha256 } from '../../lib/sha256.ts'
-import type { AutoCleanup } from '../../model/direct/auto-cleanup.ts'
+import type { AutoCleanup } from '../../model/direct/wait.ts'
 import { isReady } from '../../model/direct/claim-file.ts'
 import { movingLabels } from '../../model/direct/labels.ts'
 import { decideTouch } from '../../model/direct/touch.ts'
@@ -55,6 +55,8 @@ export interface NamedOptions {
   intent: 'use' | 'reclaim'
   isForCommand: boolean
   autoCleanup: AutoCleanup
+  /** Called with the lease that has lost the name. */
+  onReplaced?: ((leaseID: string) => void) | undefined
 }
 
 const renew = async (
@@ -137,5 +139,8 @@ export const namedDirectly = (runtime: DirectRuntime, options: NamedOptions): Na
       return late.outcome === 'not-expired' ? { outcome: 'failed', why: 'it stopped while it was being renewed' } : late
     }
   },
-  leave: ({ lease }) => markReplaced(runtime, lease.id, options.autoCleanup),
+  leave({ lease }) {
+    options.onReplaced?.(lease.id)
+    return markReplaced(runtime, lease.id, options.autoCleanup)
+  },
 })

@@ -2,15 +2,14 @@
  * Direct mode: the engine inside one command, without a coordinator or background pipelines. A command locks one claim and runs the normal
  * provision and removal steps for that lease only, so any number of commands can share the database.
  */
-import { waitsOf } from '../../model/direct/auto-cleanup.ts'
+import { notesOf } from '../../model/direct/auto-cleanup.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'
 import { directLabels, movingLabels, waitKey } from '../../model/direct/labels.ts'
 import type { DirectTime } from '../../model/direct/time.ts'
 import { readySinceCreation } from '../../model/direct/touch.ts'
-import { isWakeable } from '../../model/direct/wake.ts'
+import { waitsOf } from '../../model/direct/wait.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { labelTime } from '../../model/labels/index.ts'
-import { waitEnd } from '../../model/lease/stay.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { ClaimStore, LockedClaim } from '../../store/claims.ts'
 import type { LeaseRow } from '../../store/leases.ts'
@@ -55,8 +54,8 @@ export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot
 const waitLabel = (claims: ClaimStore, lease: LeaseRow): Record<string, string> => {
   const read = claims.read(lease.id)
   if (lease.provider !== 'docker' || read.kind !== 'claim') return {}
-  const waits = waitsOf(read.claim, { expiredAt: 0, wakes: isWakeable(lease), graceMs: 0 })
-  return waits ? { [waitKey]: labelTime(waitEnd(waits)) } : {}
+  const waits = waitsOf(notesOf(read.claim), { expiredAt: lease.expires_at, reuse: lease.reuse })
+  return waits ? { [waitKey]: labelTime(waits.waitMs) } : {}
 }
 
 const asDirect =

@@ -4,7 +4,7 @@ import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { silentLog } from '../../engine/context.ts'
 import { adoptDirect, adoptionEvidence } from '../../engine/direct/adopt.ts'
-import { expiredBoxes, takeDue } from '../../engine/direct/auto-cleanup.ts'
+import { expiredBoxes, markReported, takeDue } from '../../engine/direct/auto-cleanup.ts'
 import { cleanupDirect, cleanDue } from '../../engine/direct/cleanup.ts'
 import { createDirect } from '../../engine/direct/create.ts'
 import { doctorDirect } from '../../engine/direct/doctor.ts'
@@ -126,15 +126,16 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
       touch: (leaseID, input) => answer(heartbeatDirect(runtime, leaseID, input)),
       lockRun: (leaseID, kind) => answer(withClaim(runtime, leaseID, (file) => file.lockRun(kind))),
       cleanup: (input) => answer(cleanupDirect(runtime, input)),
-      async cleanBeside(request, graceMs, say) {
-        const leaseIDs = await answer(takeDue(runtime, request, graceMs))
+      async cleanBeside(request, options, say) {
+        const leaseIDs = await answer(takeDue(runtime, request, options))
         if (leaseIDs.length === 0) return
-        const finish = startCleaning({ leaseIDs, graceMs, data, environment: caller.io.environment })
+        const finish = startCleaning({ leaseIDs, graceMs: options.graceMs, data, environment: caller.io.environment })
         cleanings.push(async () => {
           const line = await finish()
           if (line !== '') say(line)
         })
       },
+      markReported: (leaseID) => answer(markReported(runtime, leaseID)),
       cleanDue: (leaseIDs, graceMs) => answer(cleanDue(runtime, leaseIDs, graceMs)),
       expiredBoxes: (graceMs, cleaned) => answer(expiredBoxes(runtime, graceMs, cleaned)),
       wake: (leaseID, wanted, options) => answer(wakeExisting(runtime, leaseID, wanted, options)),

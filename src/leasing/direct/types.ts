@@ -1,4 +1,5 @@
 /** What direct mode offers besides the API's requests. Types only: `open.ts` loads the engine. */
+import type { DueOptions } from '../../engine/direct/auto-cleanup.ts'
 import type { CleanupInput } from '../../engine/direct/cleanup.ts'
 import type { DirectCreated, DirectInput } from '../../engine/direct/create.ts'
 import type { DirectHeartbeat, RenewedLease } from '../../engine/direct/heartbeat.ts'
@@ -27,7 +28,8 @@ export interface Direct {
   lockRun(leaseID: string, kind: RunKind): Promise<() => void>
   cleanup(input: CleanupInput): Promise<CleanupReport>
   /** Starts automatic cleanup on the request's backend, if anything is due. `say` is called when the session ends. */
-  cleanBeside(request: DirectInput, graceMs: number, say: (line: string) => void): Promise<void>
+  cleanBeside(request: DirectInput, options: DueOptions, say: (line: string) => void): Promise<void>
+  markReported(leaseID: string): Promise<void>
   /** The work of `cleanBeside`, in its own process. */
   cleanDue(leaseIDs: readonly string[], graceMs: number): Promise<CleanupRow[]>
   /** @param cleaned a backend that `cleanBeside` was called for */

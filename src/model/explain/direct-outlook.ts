@@ -1,6 +1,7 @@
 /** What ends a box without a coordinator: its guard, then automatic cleanup or `cleanup`. */
 import { iso } from '../../lib/iso-time.ts'
-import { storedWaitMs } from '../direct/auto-cleanup.ts'
+import { notesOf } from '../direct/auto-cleanup.ts'
+import { storedWait } from '../direct/wait.ts'
 import { changesSomething, decideCleanup, type CleanupFacts } from '../direct/cleanup.ts'
 import { directDeadlineMs, directLifetimeSeconds } from '../direct/lifetime.ts'
 import { decideEndAtTtl } from '../direct/touch.ts'
@@ -118,7 +119,8 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
     notes.push(
       "Until it is deleted, its work tree's next run starts it again, with its files and its services' data, if the branch and options are the same.",
     )
-  if (automatic.length > 0 && (facts.graceMs ?? Infinity) > storedWaitMs(claim))
+  const wait = storedWait(notesOf(claim))
+  if (automatic.length > 0 && wait.kind === 'timed' && (facts.graceMs ?? Infinity) > wait.ms)
     notes.push('The box was leased with a shorter autoCleanup than is set here, and commands without your setting apply that one.')
   notes.push(...reasons.flatMap(({ reason, until }) => (until > now && reasonNotes[reason]) || []))
   if (facts.isOpen) notes.push('A program has the box open, and no cleanup deletes it until that program closes it.')

@@ -26,15 +26,11 @@ export type Use = 'none' | 'command' | 'program'
 
 /** Only a direct Docker or process box has these, because it costs nothing while it is stopped. Times are in ms. */
 export interface Waits {
-  expiredAt: number
-  /** After its expiry, and again after its reuse name has moved. */
+  /** Its expiry, or a later report of it as replaced or unsaved. */
+  since: number
   waitMs: number
-  /** After its expiry, so that its work tree can wake it. */
-  wakeMs?: number
-  /** When its reuse name moved to a new box. */
-  replacedAt?: number
   /** The end of the last hold on a box whose name has moved. */
-  holdEndsAt?: number
+  holdEndsAt?: number | undefined
 }
 
 export interface StayFacts {
@@ -57,8 +53,12 @@ export interface Stay {
   until: number
 }
 
-export const waitEnd = ({ expiredAt, waitMs, wakeMs = 0, replacedAt = -Infinity, holdEndsAt = -Infinity }: Waits): number =>
-  Math.max(expiredAt + wakeMs, expiredAt + waitMs, replacedAt + waitMs, holdEndsAt + weekMs)
+/** The waiting rule. Unsaved results, a detached command's output and a replaced box after its hold get at least a week. */
+const waitEnd = ({ since, waitMs, holdEndsAt }: Waits, { unsavedAt, detached }: Pick<StayFacts, 'unsavedAt' | 'detached'>): number => {
+  const hasResults = unsavedAt.length > 0 || detached !== 'none'
+  const end = Math.max(since, ...unsavedAt) + (hasResults ? Math.max(waitMs, weekMs) : waitMs)
+  return holdEndsAt === undefined ? end : Math.max(end, holdEndsAt + weekMs)
+}
 
 const detachedReasons = { unread: 'detached', unchecked: 'unchecked', read: 'output' } as const
 
@@ -69,9 +69,11 @@ export const listStays = ({ isKept, use, detached, isUnreadOnOtherBranch, unsave
   if (use !== 'none') stays.push({ reason: use === 'command' ? 'in_use' : 'open', until: Infinity })
   if (isAwaitingFetch) stays.push({ reason: 'awaiting_fetch', until: Infinity })
   if (isUnreadOnOtherBranch) stays.push({ reason: 'other_branch', until: Infinity })
+  // This end is for a typed `cleanup`, which obeys no wait.
   if (unsavedAt.length > 0) stays.push({ reason: 'unsaved_results', until: waits ? Math.max(...unsavedAt) + weekMs : -Infinity })
-  if (detached !== 'none') stays.push({ reason: detachedReasons[detached], until: waits ? waits.expiredAt + weekMs : -Infinity })
-  if (waits) stays.push({ reason: 'waiting', until: waitEnd(waits) })
+  const until = waits ? waitEnd(waits, { unsavedAt, detached }) : -Infinity
+  if (detached !== 'none') stays.push({ reason: detachedReasons[detached], until })
+  if (waits) stays.push({ reason: 'waiting', until })
   return stays
 }
 

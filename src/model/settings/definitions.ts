@@ -163,7 +163,7 @@ export const definitions: { [Name in SettingName]: Definition<Settings[Name]['va
     read: readWhole(1, 86_400),
     fallback: () => defaultLeaseCheckSeconds,
   },
-  autoCleanup: { environment: 'LEASEHOLD_AUTO_CLEANUP', flag: null, read: readDurationOrOff, fallback: () => '1h' },
+  autoCleanup: { environment: 'LEASEHOLD_AUTO_CLEANUP', flag: null, read: readDurationOrOff, fallback: () => null },
   synchronousFailover: { environment: 'LEASEHOLD_SYNCHRONOUS_FAILOVER', flag: null, read: readSwitch, fallback: () => false },
   fourEyes: { environment: 'LEASEHOLD_FOUR_EYES', flag: null, read: readSwitch, fallback: () => false },
   project: {

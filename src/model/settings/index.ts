@@ -63,8 +63,8 @@ export interface Settings {
   maxCreatesPerOwner: Setting<number | null>
   /** How often the machines of active leases are checked. */
   leaseCheckSeconds: Setting<number>
-  /** How long after its expiry a direct Docker or process box is deleted automatically: a duration, or `off`. */
-  autoCleanup: Setting<string>
+  /** How long after its expiry a direct Docker or process box is deleted automatically: a duration or `off`; null if unset. */
+  autoCleanup: Setting<string | null>
   /** PostgreSQL replicates synchronously, so a failover that kept the last commit does not stop removals. */
   synchronousFailover: Setting<boolean>
   /** Forbids approving one's own plan. */

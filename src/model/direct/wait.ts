@@ -1,0 +1,79 @@
+/** How long a stopped direct Docker or process box waits for its deletion. `waitEnd` in `../lease/stay.ts` says from when that counts. */
+import { formatDuration } from '../../lib/duration.ts'
+import { type Waits, weekMs } from '../lease/stay.ts'
+import { isTreeName } from '../lease/tree-name.ts'
+
+export const shortWaitMs = 3_600_000
+
+/** Kept among the labels of a claim, where earlier versions pass them on. Times are in ms. */
+export interface WaitNotes {
+  /** Set by the create of a Docker or process box. Adopted boxes and those of version 0.3 lack it. */
+  autoCleanup?: 'true'
+  /** The longest wait of the commands that asked for the box; `Infinity` for `off`. Version 0.4 stored none. */
+  waitMs?: string
+  /** Versions 0.5 and 0.6 stored a work tree's week here. */
+  wakeMs?: string
+  /** When its reuse name moved to a new box. */
+  replacedAt?: string
+  /** When a command first reported it, after its expiry, as replaced or as having unsaved edits. */
+  reportedAt?: string
+}
+
+type Wait = { kind: 'off' } | { kind: 'timed'; ms: number }
+
+/** The `autoCleanup` setting of one command. */
+export type AutoCleanup = Wait | { kind: 'default' }
+
+interface Box {
+  reuse?: string | null | undefined
+}
+
+const isOfWorkTree = ({ reuse }: Box): boolean => isTreeName(reuse ?? '')
+
+const requestedWait = (setting: AutoCleanup, box: Box): Wait =>
+  setting.kind === 'default' ? { kind: 'timed', ms: isOfWorkTree(box) ? weekMs : shortWaitMs } : setting
+
+/** `none`: the box has no wait, and automatic cleanup leaves it. */
+export const storedWait = ({ autoCleanup, waitMs, wakeMs }: WaitNotes): Wait | { kind: 'none' } => {
+  if (autoCleanup === undefined) return { kind: 'none' }
+  if (waitMs === 'Infinity') return { kind: 'off' }
+  return { kind: 'timed', ms: Math.max(Number(waitMs ?? shortWaitMs), Number(wakeMs ?? 0)) }
+}
+
+/** The notes after a command has asked for the box. No wait is shortened, because its end may have been printed. */
+export const waitNotes = (before: WaitNotes, setting: AutoCleanup, box: Box): WaitNotes => {
+  const stored = storedWait(before)
+  const requested = requestedWait(setting, box)
+  if (stored.kind === 'off' || requested.kind === 'off') return { waitMs: 'Infinity' }
+  return { waitMs: String(stored.kind === 'timed' ? Math.max(stored.ms, requested.ms) : requested.ms) }
+}
+
+/** Only the first report after an expiry restarts the wait, so that repeated reports cannot keep a box forever. */
+export const isFirstReport = ({ autoCleanup, reportedAt }: WaitNotes, expiredAt: number, nowMs: number): boolean =>
+  autoCleanup !== undefined && expiredAt <= nowMs && (reportedAt === undefined || Number(reportedAt) < expiredAt)
+
+interface WaitFacts extends Box {
+  /** Includes the grace period of a running command. */
+  expiredAt: number
+  /** The `autoCleanup` of the command that cleans up, which can only lengthen the box's wait. */
+  graceMs?: number
+}
+
+/** Undefined for a cloud machine, a pod and an adopted box. With `off`, the wait only delays the reminders about a work tree's box. */
+export const waitsOf = (notes: WaitNotes, { expiredAt, graceMs = 0, ...box }: WaitFacts): Waits | undefined => {
+  const wait = storedWait(notes)
+  if (wait.kind === 'none') return undefined
+  const reports = [notes.replacedAt, notes.reportedAt].filter((at) => at !== undefined).map(Number)
+  const since = Math.max(expiredAt, ...reports)
+  if (wait.kind === 'off') return { since, waitMs: isOfWorkTree(box) ? weekMs : 0 }
+  return { since, waitMs: Math.max(wait.ms, graceMs) }
+}
+
+/** For a new box. Empty unless the setting shortens a work tree's week. */
+export const shortWaitWarnings = (setting: AutoCleanup, box: Box): string[] => {
+  if (setting.kind !== 'timed' || setting.ms >= weekMs || !isOfWorkTree(box)) return []
+  const wait = formatDuration(setting.ms)
+  return [
+    `autoCleanup is ${wait}, so this work tree's box and its data wait ${wait} instead of a week once it stops. For the week, unset autoCleanup and run again`,
+  ]
+}
