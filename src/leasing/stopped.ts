@@ -19,13 +19,11 @@ const askAccess = ({ client }: Holder, { id }: LeaseView, options: CallOptions):
     throw error
   })
 
-const reportStart = (holder: Holder, lease: LeaseView, stopped: Stopped | null | undefined): void => {
-  if (stopped?.outcome === 'dead')
-    throw new BoxError(
-      'box_dead',
-      `cannot enter the box of lease ${lease.id} (${lease.slug}): ${stopped.why}. ${copyAdvice(lease.id)}`,
-      stopped,
-    )
+const reportStart = async (holder: Holder, lease: LeaseView, stopped: Stopped | null | undefined): Promise<void> => {
+  if (stopped?.outcome === 'dead') {
+    const files = (await hasStopped(holder, lease)) ? `. ${copyAdvice(lease.id)}` : ''
+    throw new BoxError('box_dead', `cannot enter the box of lease ${lease.id} (${lease.slug}): ${stopped.why}${files}`, stopped)
+  }
   if (stopped && stopped.outcome !== 'readable') holder.notify({ code: 'box_restarted', lease, outcome: stopped.outcome })
 }
 
@@ -37,7 +35,7 @@ export const startIfStopped = async (
 ): Promise<void> => {
   if (lease.provider !== 'docker') return
   const query = { ifStopped: 'start', intent: holder.direct && options.claim }
-  reportStart(holder, lease, (await askAccess(holder, lease, { query, signal: options.signal }))?.stopped)
+  await reportStart(holder, lease, (await askAccess(holder, lease, { query, signal: options.signal }))?.stopped)
 }
 
 /** Wakes a work tree's expired box, with the request's timers. @throws BoxError box_dead if it stays stopped */
@@ -48,7 +46,7 @@ export const wakeIfExpired = async (holder: Holder, lease: LeaseView, request: L
     keep: false,
   }
   const wake = await holder.direct?.wake(lease.id, wanted, { intent, isForCommand: false, autoCleanup: autoCleanupOf(holder) })
-  reportStart(holder, lease, stoppedOf(wake ?? notStarted))
+  await reportStart(holder, lease, stoppedOf(wake ?? notStarted))
 }
 
 /** Whether the box is known to have stopped, with its files still readable. */

@@ -162,7 +162,7 @@ const suite = (killedAfter) =>
 
     it.each([
       ['a data volume is missing', /its volume \S+data-db-0 was removed/],
-      ['an image has changed', /image leasehold-test-client:1 has changed/],
+      ['an image has changed', /image leasehold-test-client:1 has changed, with VOLUME folders/],
     ])('is replaced, and left as it is, if %s', async (what, why) => {
       const { ok, docker, sleepAndPrune, parts, expectVerifiedDeletion } = await open({ services })
       await sleepAndPrune('system')

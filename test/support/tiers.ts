@@ -71,7 +71,7 @@ const partlyRelease = [
   'test/prune/apply/advice.test.ts',
   'test/prune/sweep/previews.test.ts',
   'test/leasing/endings.test.ts',
-  'test/modes/{repair,rules,waking,work-day}.test.ts',
+  'test/modes/{earlier-data,repair,rules,waking,work-day}.test.ts',
   'test/simulation/prune.test.ts',
   'test/simulation/outside/worlds.test.ts',
   'test/keeping/{person,signs}.test.ts',

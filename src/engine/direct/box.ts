@@ -16,6 +16,7 @@ import type { CallContext, FoundResource, Provider, RelabelOutcome, ResourceIden
 import { identityOf } from '../../store/attempts.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerOf } from '../context.ts'
+import { hasLost } from '../leases/stopped.ts'
 import type { DirectRuntime } from './runtime.ts'
 import type { LeaseRecord } from './record.ts'
 import { creatorOf, withSignature } from '../keeping/ownership.ts'
@@ -106,12 +107,8 @@ export const labelsNotUpdated = (leaseID: string, why: string): LeaseholdError =
  * @returns whether the box has reported that its guard is armed
  * @throws LeaseholdError lease_ended, backend_unavailable
  */
-export const updateLabels = async (
-  { context }: DirectRuntime,
-  { lease, attempt, config }: LeaseRecord,
-  to: MovingFacts,
-  nowMs?: number,
-): Promise<boolean> => {
+export const updateLabels = async ({ context }: DirectRuntime, record: LeaseRecord, to: MovingFacts, nowMs?: number): Promise<boolean> => {
+  const { lease, attempt, config } = record
   const provider = providerOf(context, lease.provider)
   const identity = identityOf(attempt)
   const relabel = provider.relabel?.bind(provider)
@@ -120,6 +117,7 @@ export const updateLabels = async (
   const outcome = await callProvider(provider, `labelling ${identity.nativeId}`, (call) => relabel(identity, request, config, call)).catch(
     (error: unknown): RelabelOutcome => ({ kind: 'unknown', error: errorText(error) }),
   )
+  if (outcome.kind === 'ended' && (await hasLost(context, record, 'files'))) throw boxEnded(lease.id, outcome.why)
   if (outcome.kind === 'ended') throw boxStopped(lease.id, outcome.why, provider)
   if (outcome.kind !== 'moved') throw labelsNotUpdated(lease.id, outcome.kind === 'unknown' ? outcome.error : outcome.why)
   const values = {

@@ -6,11 +6,12 @@ import { isReady } from '../../model/direct/claim-file.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { canWake } from '../../model/direct/wake.ts'
 import { isExpired } from '../../model/lease/clocks.ts'
+import type { DataEnd } from '../../model/lease/earlier-data.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { getLease } from '../leases/find.ts'
-import { callOnBox, holdOn } from '../leases/stopped.ts'
+import { callOnBox, hasLost, holdOn } from '../leases/stopped.ts'
 import { loadRemovals } from '../remove/load.ts'
 import { dueFactsOf } from './due.ts'
 import { deletionBlock, type LeaseRecord, loadRecord } from './record.ts'
@@ -69,4 +70,12 @@ export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): 
 export const viewDirect = async (runtime: DirectRuntime, leaseID: string): Promise<LeaseView> => {
   await loadRecord(runtime, leaseID)
   return currentView(runtime, await getLease(runtime.context, runtime.actor, leaseID))
+}
+
+/** When the data of the box's services is deleted, unless the box is used again. */
+export const dataEndDirect = async (runtime: DirectRuntime, leaseID: string): Promise<DataEnd> => {
+  const record = await loadRecord(runtime, leaseID)
+  if (await hasLost(runtime.context, record, 'service-data')) return { kind: 'deleted' }
+  const at = await cleanupAtOf(runtime, record)
+  return at === null ? { kind: 'kept' } : { kind: 'timed', at: Math.max(at, await runtime.context.store.now()) }
 }

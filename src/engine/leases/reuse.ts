@@ -16,7 +16,7 @@ import {
   type ReuseRequest,
   unappliedOptions,
 } from '../../model/lease/reuse.ts'
-import { copyAdvice, hasStarted, heldAdvice, keepsFiles, notStarted, restartText, type Wake } from '../../model/lease/stopped.ts'
+import { copyAdvice, hasStarted, heldAdvice, notStarted, restartText, type Wake } from '../../model/lease/stopped.ts'
 import { isTreeName } from '../../model/lease/tree-name.ts'
 import type { Job } from '../../model/oidc/job.ts'
 import type { Config } from '../../providers/contract.ts'
@@ -30,7 +30,7 @@ import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { driftOf } from './drift.ts'
 import { hasCode, type NamedBoxes } from './named-boxes.ts'
-import { holdOn, isRenewable, type LeasedBox, readStopped } from './stopped.ts'
+import { canCopyFrom, holdOn, isRenewable, type LeasedBox, readStopped } from './stopped.ts'
 
 export interface Reuse extends ReuseRequest {
   key: string
@@ -225,7 +225,7 @@ export const leaveNamed = async (context: EngineContext, { name, boxes }: Reuse,
   if (left.why === undefined) return `${opening} has expired, which deletes a box unless it is held`
   // The new lease is committed, so this must not fail its request.
   const until = await boxes.leave(left).catch(() => null)
-  const files = keepsFiles(left.lease) ? ` ${copyAdvice(id)}.` : ''
+  const files = (await canCopyFrom(context, left)) ? ` ${copyAdvice(id)}.` : ''
   const held = await adviceIfHeld(context, left).catch(() => '')
   const end =
     until === null ? `It stays until you delete it, as with "leasehold stop ${id}"` : `Unless it is held, it is deleted after ${iso(until)}`

@@ -4,7 +4,7 @@ import { errorText } from '../../lib/redact.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
 import { isExpired } from '../../model/lease/clocks.ts'
 import { decideHeartbeat } from '../../model/lease/index.ts'
-import { notStarted, stoppedOf, type Wake, whyNotRestarted } from '../../model/lease/stopped.ts'
+import { type Contents, keepsFiles, notStarted, stoppedOf, type Wake, whyNotRestarted } from '../../model/lease/stopped.ts'
 import { setupOf } from '../../model/provision/setup.ts'
 import { decideFailedStart } from '../../model/provision/start.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
@@ -56,6 +56,16 @@ export const readStopped = async (context: EngineContext, box: LeasedBox): Promi
   if (!providerOf(context, box.lease.provider).stopped?.start) return { why: 'it is no longer running' }
   return { why: whyNotRestarted({ state, holdId: await holdOn(context, box) }) }
 }
+
+/** False if the box cannot be read. */
+export const hasLost = async (context: EngineContext, box: LeasedBox, contents: Contents): Promise<boolean> => {
+  const reading = callOnBox(context, box, ({ stopped }, identity, call) => stopped?.lostContents?.(identity, box.config, call))
+  return (await reading.catch(() => null))?.includes(contents) ?? false
+}
+
+/** Whether `cp` is worth advising for a box that has stopped. */
+export const canCopyFrom = async (context: EngineContext, box: LeasedBox): Promise<boolean> =>
+  keepsFiles(box.lease) && !(await hasLost(context, box, 'files'))
 
 const notRestarted = (why: string): string => `it is no longer running, and did not start again: ${why}`
 

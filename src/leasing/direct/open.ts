@@ -9,6 +9,7 @@ import { cleanupDirect, cleanDue } from '../../engine/direct/cleanup.ts'
 import { createDirect } from '../../engine/direct/create.ts'
 import { doctorDirect } from '../../engine/direct/doctor.ts'
 import { openRuntime, withClaim } from '../../engine/direct/runtime.ts'
+import { dataEndDirect } from '../../engine/direct/view.ts'
 import { heartbeatDirect } from '../../engine/direct/heartbeat.ts'
 import { wakeExisting } from '../../engine/direct/reuse.ts'
 import { createEngine } from '../../engine/engine.ts'
@@ -143,6 +144,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
         const { explainDirect } = await import('../../engine/direct/explain.ts')
         return answer(explainDirect(runtime, key, graceMs))
       },
+      dataEnd: (leaseID) => answer(dataEndDirect(runtime, leaseID)),
       doctor: (provider) => answer(doctorDirect(runtime, provider)),
       evidence: (leaseID, provider) => answer(adoptionEvidence(runtime, leaseID, provider)),
       adopt: (shown) => answer(adoptDirect(runtime, shown)),

@@ -6,6 +6,7 @@ import type { DirectHeartbeat, RenewedLease } from '../../engine/direct/heartbea
 import type { NamedOptions } from '../../engine/direct/reuse.ts'
 import type { Wanted } from '../../engine/leases/named-boxes.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
+import type { DataEnd } from '../../model/lease/earlier-data.ts'
 import type { Wake } from '../../model/lease/stopped.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
@@ -37,6 +38,7 @@ export interface Direct {
   /** Renews a work tree's expired box. */
   wake(leaseID: string, wanted: Wanted, options: NamedOptions): Promise<Wake>
   explain(key: string, graceMs: number | null): Promise<ExplanationView>
+  dataEnd(leaseID: string): Promise<DataEnd>
   doctor(provider: string | undefined): Promise<DoctorCheck[]>
   evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>
   adopt(shown: AdoptionEvidence): Promise<Claim>

@@ -33,6 +33,9 @@ export const stoppedOf = (wake: Wake): Stopped | null => {
 /** Whether the box's files can be read after it has stopped. This goes by name, because a coordinator's client loads no provider. */
 export const keepsFiles = ({ provider }: { provider: string }): boolean => provider === 'docker' || provider === 'process'
 
+/** What a box stores: the files of its working folder, and the data of its services. */
+export type Contents = 'files' | 'service-data'
+
 export interface RestartFacts {
   /** `lost`: it cannot be started again. */
   state: 'stopped' | 'lost'
@@ -50,7 +53,7 @@ const startTexts: Record<Started, string> = {
   resumed: 'was paused, and was resumed',
   restarted: 'had stopped, and was started again: it has its files, but its processes are gone',
   repaired:
-    "had lost containers, as after a prune, and got new ones: it has its working folder and its services' volumes, but no other file of those containers",
+    "had lost containers, as after a prune, and got new ones from the current images: it has its working folder and its services' volumes, but no other file of those containers",
 }
 
 export const restartText = (leaseID: string, outcome: Started): string => `the box of ${leaseID} ${startTexts[outcome]}`

@@ -28,6 +28,8 @@ export const treeName = (place: string, variant: Variant): string =>
 export const namesBranch = (name: string, place: string, branch: string): boolean =>
   name.startsWith(treePrefix(place) + hashOf(place, branch))
 
+export const areOfOneTree = (a: string, b: string): boolean => isTreeName(a) && isTreeName(b) && a.split(':')[1] === b.split(':')[1]
+
 export const forAllBranches = (name: string): string => name.replace(/[\da-f]{8}(?=\.)/, anyBranch)
 
 export const isSharedByBranches = (name: string): boolean => isTreeName(name) && name === forAllBranches(name)

@@ -1,4 +1,5 @@
 /** Deleting or changing a box that exists. */
+import type { Contents } from '../../model/lease/stopped.ts'
 import type { MovingLabels } from '../../model/direct/labels.ts'
 import type { FailedStart } from '../../model/provision/start.ts'
 import type { Access } from '../../model/wire/index.ts'
@@ -130,6 +131,8 @@ export interface StoppedBoxes {
   start?: (resource: ResourceIdentity, request: StartRequest, config: Config, context: CallContext) => Promise<StartOutcome>
   /** Whether a running box needs a repair. Called before each command, so it must be cheap. */
   lacksService?(resource: ResourceIdentity, config: Config, context: CallContext): Promise<boolean>
+  /** The contents whose volumes were all removed. Default: none. */
+  lostContents?(resource: ResourceIdentity, config: Config, context: CallContext): Promise<Contents[]>
   /** Recreates the removed parts of a direct box on its volumes. It may pull an image, so it limits each of its own requests. */
   repair?: (resource: ResourceIdentity, request: CreateRequest, context: RepairContext) => Promise<RepairOutcome>
   /** Writes a direct box's labels without starting it. */

@@ -75,8 +75,9 @@ export const imageVolumes = ({
 /** The labels of every part of a new box. @param network null for the network itself */
 export const partLabels = (plan: Omit<ContainerPlan, 'network'>, network: string | null): Labels => {
   const { request, config, user, services = [] } = plan
+  const volumeFolders = imageVolumes(plan).map(({ Target }) => Target)
   return {
-    ...labelsOf(request, { network, folder: config.folder, user, services, volumes: imageVolumes(plan).length }),
+    ...labelsOf(request, { network, folder: config.folder, user, services, volumeFolders }),
     ...originLabels(plan, request.direct ? 'direct' : 'brokered'),
   }
 }

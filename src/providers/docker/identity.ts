@@ -77,10 +77,14 @@ export const identityOf = (scope: ScopeId, nativeId: string, network: string, fa
   },
 })
 
+/** @param folders the `VOLUME` folders of the box's own image that get a volume */
+export const volumeLabels = (folders: readonly string[]): Labels =>
+  folders.length === 0 ? {} : { [note.volumes]: String(folders.length), [note.volumeFolders]: JSON.stringify(folders) }
+
 /** The labels of every object of one create. Objects created after the network also get its id. */
 export const labelsOf = (
   request: CreateRequest,
-  made: { network: string | null; folder: string; user: string; services?: readonly PlannedService[]; volumes?: number },
+  made: { network: string | null; folder: string; user: string; services?: readonly PlannedService[]; volumeFolders?: readonly string[] },
 ): Record<string, string> => ({
   ...request.labels,
   [tag.ref]: request.ref,
@@ -91,7 +95,7 @@ export const labelsOf = (
   [note.folder]: made.folder,
   [note.user]: made.user,
   ...(made.services?.length ? { [note.services]: planLabel(made.services) } : {}),
-  ...(made.volumes ? { [note.volumes]: String(made.volumes) } : {}),
+  ...volumeLabels(made.volumeFolders ?? []),
   ...(request.direct ? { [note.guard]: guardFolder } : {}),
   ...(made.network === null ? {} : { [note.network]: made.network }),
 })

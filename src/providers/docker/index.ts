@@ -39,7 +39,7 @@ import { lacksService, repairBox } from './repair.ts'
 import { scopeNow } from './scope.ts'
 import { recordedDataVolumes, recordedServices } from './services/plan.ts'
 import { readinessOf } from './services/readiness.ts'
-import { relabelStopped, startBox, stoppedState } from './start.ts'
+import { lostContents, relabelStopped, startBox, stoppedState } from './start.ts'
 import { readUnlisted } from './unlisted.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
 import { engineLocation, ownerKind, providerName } from './words.ts'
@@ -288,6 +288,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
         return startBox(api, located.box, { ...request, secretEnvironment }, origin, signal)
       },
       lacksService: (resource, given, { signal }) => lacksService(open(given).api, resource, signal),
+      lostContents: (resource, given, { signal }) => lostContents(open(given).api, resource, signal),
       repair(resource, request, context) {
         const { api, config } = open(request.config)
         const pull = async (): Promise<void> => {

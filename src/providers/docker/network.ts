@@ -23,7 +23,11 @@ const subnetOf = (network: Network | undefined): string => network?.IPAM?.Config
 export const lacksAddresses = (error: unknown): boolean =>
   isStatus(error, 400, 403, 404, 500, 503) && /address pool|overlap|already used on the host|free subnet/i.test(error.answer)
 
-export const addressAdvice = `the Docker Engine has run out of network addresses: remove unused networks ("docker network prune --filter 'label!=${tag.ref}'"), or configure smaller subnets with "default-address-pools" in its daemon.json`
+/** Only a box with the isolation label can be repaired, so the advice spares the networks of all other boxes. */
+export const addressAdvice =
+  'the Docker Engine has run out of network addresses. ' +
+  `Free the networks of stopped direct boxes with "docker network prune --filter label=${note.isolation}": each box keeps its data, and gets a new network at its next start. ` +
+  `Remove other programs' unused networks with "docker network prune --filter 'label!=${tag.ref}'", or configure smaller subnets with "default-address-pools" in daemon.json`
 
 const create = async (api: Api, spec: NetworkSpec, step: () => AbortSignal, onCreated: (id: string) => void): Promise<string> => {
   const post = async (more: object): Promise<string> => {

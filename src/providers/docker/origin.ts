@@ -22,6 +22,12 @@ export const ownImage = 'localhost'
 export const digestsIn = (label: string | undefined): Map<string, string> =>
   new Map(Array.from((label ?? '').matchAll(/([a-z\d-]+)=([\da-f]+)/g), ([, name = '', digest = '']) => [name, digest]))
 
+/** The labels for a new container of an existing box. Later runs compare its own image, which a repair may have changed. */
+export const withOwnImage = (labels: Labels, image: Image): Labels => {
+  const digests = digestsIn(labels[note.images]).set(ownImage, imageDigest(image))
+  return { ...labels, [note.images]: Array.from(digests, (entry) => entry.join('=')).join(',') }
+}
+
 export const isolationOf = ({ network, root, runtime = 'default' }: DockerConfig): string =>
   `network=${network},root=${root},runtime=${runtime}`
 

@@ -6,16 +6,17 @@
  * any step, the box can therefore be deleted, or repaired again.
  */
 import { errorText } from '../../lib/redact.ts'
+import { isRootUser } from '../../model/provision/user.ts'
 import type { CreateRequest, RepairContext, RepairOutcome, ResourceIdentity } from '../contract.ts'
 import type { Api, Container, Image } from './api.ts'
 import type { DockerConfig } from './config.ts'
-import { containerBody } from './container.ts'
+import { containerBody, imageVolumes } from './container.ts'
 import { imageFor, step } from './create.ts'
-import { guardVolumeOf, isEngineId } from './identity.ts'
+import { guardVolumeOf, isEngineId, volumeLabels } from './identity.ts'
 import { locate, notThere } from './locate.ts'
-import { type Box, labelsIn, laterNetworkOf, resourceOf } from './look.ts'
+import { type Box, labelsIn, laterNetworkOf, nameOf, resourceOf } from './look.ts'
 import { addressAdvice, createNetwork, lacksAddresses } from './network.ts'
-import { digestsIn, imageDigest, isolationOf, ownImage } from './origin.ts'
+import { digestsIn, imageDigest, isolationOf, ownImage, withOwnImage } from './origin.ts'
 import type { ProxyVariables } from './proxies.ts'
 import { createServiceContainer, type WantedService, wantedService } from './services/create.ts'
 import { dataVolumesIn, planIn, recordedServices } from './services/plan.ts'
@@ -66,14 +67,40 @@ interface Images {
   services: WantedService[]
 }
 
-/** The images of the missing containers. They must be those that wrote the volumes. */
-const unchangedImages = async (repair: Repair, box: Box): Promise<Images> => {
+/** The working folder stays where the box was created with it. */
+const configFor = ({ config }: Repair, box: Box): DockerConfig => ({ ...config, folder: labelsIn(box)[note.folder] ?? config.folder })
+
+/**
+ * The box's own image may have changed, as long as it fits the volumes. They are numbered by path, so other `VOLUME` folders would get
+ * each other's data, and their files belong to the box's user.
+ */
+const fittingImage = async (repair: Repair, box: Box): Promise<Image> => {
+  const { api, request } = repair
+  const config = configFor(repair, box)
+  const labels = labelsIn(box)
+  const image = await imageFor(api, config, step())
+  if (imageDigest(image) === digestsIn(labels[note.images]).get(ownImage)) return image
+  const changed = `its container was removed, and image ${config.image} has changed`
+  const wanted = volumeLabels(imageVolumes({ request, config, image }).map(({ Target }) => Target))
+  const hasSameFolders = [note.volumes, note.volumeFolders].every((key) => labels[key] === wanted[key])
+  if (!hasSameFolders) refuse(`${changed}, with VOLUME folders that are not recorded for this box`)
+  const users = [labels[note.user] ?? '', request.machine.user ?? image.Config?.User ?? '']
+  const hasSameUser = users[0] === users[1] || users.every(isRootUser)
+  if (!hasSameUser) refuse(`${changed}, with another user`)
+  return image
+}
+
+/** The images of the missing containers. A service's image must be the one that wrote its data. */
+const requireImages = async (repair: Repair, box: Box): Promise<Images> => {
   const { api, request, config } = repair
   const { [note.images]: digests, [note.isolation]: isolation } = labelsIn(box)
   if (isolation === undefined) refuse('its container was removed, and the version that created it did not record its image')
   if (isolation !== isolationOf(config)) refuse(`its container was removed, and its backend no longer has the settings ${isolation}`)
   // A service stays tied to the namespaces of the container that it was created beside.
-  if (box.container === null && box.services.length > 0) refuse('its container was removed, but not those of its services')
+  if (box.container === null && box.services.length > 0)
+    refuse(
+      `its container was removed, and it cannot get a new one before "docker rm ${box.services.map(nameOf).join(' ')}", which keeps the services' volumes`,
+    )
   await repair.pull()
   const unchanged = async (key: string, name: string): Promise<Image> => {
     const image = await imageFor(api, { ...config, image: name }, step())
@@ -84,7 +111,7 @@ const unchangedImages = async (repair: Repair, box: Box): Promise<Images> => {
     const service = request.services?.[name] ?? refuse(`its service ${name} was removed, and its settings were not recorded`)
     services.push(wantedService(name, service, await unchanged(name, service.image)))
   }
-  return { own: box.container === null ? await unchanged(ownImage, config.image) : null, services }
+  return { own: box.container === null ? await fittingImage(repair, box) : null, services }
 }
 
 /** Without the recorded ids, a copy of a container could pass for the box's own, and a renamed service would no longer be a part of it. */
@@ -128,12 +155,14 @@ const restoreNetwork = async (repair: Repair, box: Box): Promise<string | null> 
   return network
 }
 
-const makeContainers = async ({ api, request, proxies, ...repair }: Repair, box: Box, images: Images): Promise<void> => {
+const makeContainers = async (repair: Repair, box: Box, images: Images): Promise<void> => {
+  const { api, request, proxies } = repair
   const labels = box.volume?.Labels ?? {}
-  const config = { ...repair.config, folder: labels[note.folder] ?? repair.config.folder }
+  const config = configFor(repair, box)
   let container = box.container?.Id ?? ''
   if (images.own !== null) {
-    const plan = { request, config, proxies, replacement: { labels }, image: images.own, services: images.services }
+    const replacement = { labels: withOwnImage(labels, images.own) }
+    const plan = { request, config, proxies, replacement, image: images.own, services: images.services }
     const body = containerBody({ ...plan, user: labels[note.user] ?? '', network: box.network })
     const query = { name: box.nativeId, ...(config.platform !== undefined && { platform: config.platform }) }
     container = (await api.post<{ Id: string }>('/containers/create', body, step(), query)).Id
@@ -152,7 +181,7 @@ const withPartsOf = (box: Box, resource: ResourceIdentity): ResourceIdentity => 
 /** Also completes a repair that was interrupted. @returns the identity with the ids of all parts */
 const replaceContainers = async (repair: Repair, recorded: ResourceIdentity, box: Box): Promise<ResourceIdentity> => {
   requireVolumes(box)
-  const images = lacksContainer(box) ? await unchangedImages(repair, box) : { own: null, services: [] }
+  const images = lacksContainer(box) ? await requireImages(repair, box) : { own: null, services: [] }
   const unbound = await forgetContainers(repair, recorded, box)
   await restoreNetwork(repair, box)
   await makeContainers(repair, box, images)

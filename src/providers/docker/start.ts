@@ -4,6 +4,7 @@ import { cannotRun, EngineError, isStatus } from '../../lib/docker/errors.ts'
 import { exportLines } from '../../lib/shell-variables.ts'
 import { guardFiles, labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels/index.ts'
+import type { Contents } from '../../model/lease/stopped.ts'
 import { setupVariable, startSetup } from '../../model/provision/setup.ts'
 import type { FailedStart } from '../../model/provision/start.ts'
 import type { RelabelRequest, ResourceIdentity, StartOutcome, StartRequest, StoppedState } from '../contract.ts'
@@ -13,7 +14,7 @@ import { furnish } from './furnish.ts'
 import { type Box, labelsIn, laterNetworkOf } from './look.ts'
 import { canGetContainers } from './origin.ts'
 import { createReader } from './reader.ts'
-import { recordedDataVolumes } from './services/plan.ts'
+import { isServiceVolume, recordedDataVolumes } from './services/plan.ts'
 import { tarOf } from './tar.ts'
 import { guardFolder, note } from './words.ts'
 
@@ -49,6 +50,17 @@ export const stoppedState = async (api: Api, { facts }: ResourceIdentity, signal
   const names = [facts['volume'], facts['guardVolume'], ...recordedDataVolumes(facts)].filter((name) => name !== undefined)
   const volumes = await Promise.all(names.map((name) => api.volume(name, signal)))
   return volumes.includes(null) ? 'lost' : 'stopped'
+}
+
+export const lostContents = async (api: Api, { facts }: ResourceIdentity, signal: AbortSignal): Promise<Contents[]> => {
+  const wereRemoved = async (names: string[]): Promise<boolean> => {
+    const volumes = await Promise.all(names.map((name) => api.volume(name, signal)))
+    return names.length > 0 && volumes.every((volume) => volume === null)
+  }
+  const lost: Contents[] = []
+  if (facts['volume'] !== undefined && (await wereRemoved([facts['volume']]))) lost.push('files')
+  if (await wereRemoved(recordedDataVolumes(facts).filter(isServiceVolume))) lost.push('service-data')
+  return lost
 }
 
 const failedStartOf = (error: EngineError, box: Box): FailedStart => {

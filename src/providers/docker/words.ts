@@ -32,6 +32,8 @@ export const note = {
   services: 'leasehold.services',
   /** How many volumes the box has for the `VOLUME` folders of its own image, on every part of it. */
   volumes: 'leasehold.volumes',
+  /** The folders of those volumes in their order, as JSON. Versions up to 0.6 did not record them. */
+  volumeFolders: 'leasehold.volume-folders',
   /** The digests of the images of the box and its services, on every part of it. */
   images: 'leasehold.images',
   /** Of a direct box only: the backend settings that isolate it, which a repair must not change. */

@@ -43,7 +43,7 @@ import redis --change 'ENTRYPOINT ["entrypoint"]' --change 'CMD ["redis-server"]
 
 base postgres
 (cd "$postgres" && add "$OLDPWD/postgres" "$PWD/bin/postgres" "$PWD/bin/initdb" "$PWD/bin/pg_ctl" "$PWD/bin/pg_isready" "$PWD/bin/psql" \
-  "$PWD/lib/plpgsql.so" "$PWD/lib/dict_snowball.so" "$PWD/lib/pgcrypto.so")
+  "$PWD/bin/pg_dump" "$PWD/lib/plpgsql.so" "$PWD/lib/dict_snowball.so" "$PWD/lib/pgcrypto.so")
 cp -R --parents "/usr/share/postgresql/${postgres##*/}" /usr/share/zoneinfo/UTC /usr/share/zoneinfo/Etc postgres
 mkdir -p postgres/var/run/postgresql
 cat > postgres/bin/entrypoint <<'END'

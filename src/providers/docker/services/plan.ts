@@ -30,6 +30,8 @@ export const dataVolumeNames = (part: string, plan: readonly PlannedService[]): 
 /** For a `VOLUME` of the box's own image. An anonymous volume would outlive a pruned container, with nothing to show its owner. */
 export const imageVolumeName = (part: string, at: number): string => `${part}.data-${at}`
 
+export const isServiceVolume = (name: string): boolean => /\.data-[a-z\d-]+-\d+$/.test(name)
+
 /** The volumes of a box's services and image, by the labels of any of its parts. */
 export const dataVolumesIn = (part: string, labels: Labels | null): string[] => {
   const length = Number(/^\d{1,3}$/.exec(labels?.[note.volumes] ?? '')?.[0] ?? 0)
