@@ -150,6 +150,9 @@ export const Lease = component(
       ...time(),
       description: 'When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be.',
     }),
+    spotFallback: may(
+      flag({ description: 'Present only if spot was requested, and the machine is on demand because spot capacity or quota ran out.' }),
+    ),
     progress: may(text({ description: 'What a provisioning lease is waiting for, such as an image pull.' })),
     waitsUntil: may(time({ description: "Present only while its create or removal waits for the account's rate limit, until this time." })),
     unknown: unknowns(),

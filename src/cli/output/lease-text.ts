@@ -6,6 +6,7 @@ import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
 import { isSharedByBranches, isTreeName } from '../../model/lease/tree-name.ts'
+import { spotFallbackText } from '../../model/provision/spot.ts'
 import type { ForecastView, LeaseView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Column } from './table.ts'
@@ -166,6 +167,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails 
             .map((entry) => entry.join('='))
             .join(', '),
     ],
+    ['spot', lease.spotFallback ? spotFallbackText : null],
     ['created', time(lease.createdAt, now)],
     ['last heartbeat', time(lease.lastTouchedAt, now)],
     [hasEnded(lease) ? 'would have expired' : 'expires', neverExpires(lease, details) ?? time(lease.expiresAt, now)],

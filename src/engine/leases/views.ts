@@ -7,8 +7,9 @@ import { abandonedByForkText, isAbandonedByFork } from '../../model/installation
 import { keepsFailing } from '../../model/removal/retry.ts'
 import { cleanupState, isOrphanCause, isOverRemoval } from '../../model/removal/state.ts'
 import { isLive } from '../../model/lease/index.ts'
+import { isSpotFallback } from '../../model/provision/spot.ts'
 import type { AttemptView, CleanupView, InstanceView, LeaseView } from '../../model/wire/index.ts'
-import { recordedMachine, attemptsOf, fixedBackstopAt, lacksBackstop, type AttemptRow } from '../../store/attempts.ts'
+import { recordedMachine, attemptsOf, fixedBackstopAt, lacksBackstop, placementOf, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { waitsUntil } from '../../store/due.ts'
 import { openUnderRefs } from '../../store/findings.ts'
@@ -151,6 +152,7 @@ export const leaseView = (
   const remaining = removal && cleanup.leftTo === null ? [...new Set(remainingIn(removals, attempts))] : []
   const isMachineGone = removals.some((row) => goneOf(row).some((one) => one.immutableId === attempt?.immutable_id))
   const destroyedAt = instance?.lease_id === lease.id && !isMachineGone ? fixedBackstopAt(attempt) : null
+  const hasFallenBack = attempt !== undefined && attempt.id === instance?.attempt_id && isSpotFallback(placementOf(attempt))
   const making = lease.state === 'provisioning' ? instance : undefined
   const waiting = removal ?? making
   const waits = waiting === undefined ? null : waitsUntil(waiting)
@@ -192,6 +194,7 @@ export const leaseView = (
     ...(lease.state === 'provisioning' && lease.progress !== null ? { progress: lease.progress } : {}),
     fleet: lease.fleet,
     ...(instance?.machine ? { machine: machineOf(instance) } : {}),
+    ...(hasFallenBack && { spotFallback: true }),
     ...(instance?.services ? { services: Object.keys(servicesOf(instance)) } : {}),
     cleanup: remaining.length === 0 ? cleanup : { ...cleanup, remaining },
     ...(destroyedAt === null ? {} : { destroyedAt: iso(destroyedAt) }),

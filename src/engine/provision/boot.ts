@@ -15,7 +15,7 @@ import { isRemote, remoteAccess } from '../backends/remote-access.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
-import { placementsOf, rejectedPlacements } from './placement.ts'
+import { placementsOf, rejectedPlacements, withRejection } from './placement.ts'
 import { showReason } from './prepare.ts'
 
 export const bootRead = (provider: Provider, found: FoundResource): BootRead => {
@@ -104,7 +104,7 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
       await updateAttempt(tx, attempt.id, { error, ...(rejection === null ? {} : { rejection, ended_at: tx.now }) })
       await appendEvents(tx, [attemptEvent(tx, current, 'attempt.failed', { number: attempt.number, error })])
       if (rejection === null) return replaceBox(tx, current, retry !== 'never', code, error)
-      const rejected = { ...current, attempts: current.attempts.map((one) => (one.id === attempt.id ? { ...one, rejection } : one)) }
+      const rejected = withRejection(current, attempt, rejection)
       const next = nextPlacement(await placementsOf(tx, provider, rejected, attempt), rejectedPlacements(rejected), [])
       return replaceBox(tx, rejected, next !== undefined, rejection, error)
     }

@@ -19,7 +19,7 @@ import { openRemovals } from '../remove/open.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, failCreate, insertNextAttempt } from './end.ts'
-import { placementsOf, rejectedPlacements } from './placement.ts'
+import { placementsOf, rejectedPlacements, withRejection } from './placement.ts'
 import { awaitsSetup, lifetimeMs, reload, type ProvisionWork } from './load.ts'
 import { event, instanceTarget, resolveAbout } from '../record.ts'
 
@@ -155,7 +155,8 @@ export const applyRejected = async (
   if (!fresh) return
   if (members.length > 0) await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt, cause: 'leftover', members }])
   const rejected = [...rejectedPlacements(fresh), placementOf(attempt)]
-  const next = rejection === null ? undefined : nextPlacement(await placementsOf(tx, provider, fresh, attempt), rejected, [])
+  const updated = withRejection(fresh, attempt, rejection)
+  const next = rejection === null ? undefined : nextPlacement(await placementsOf(tx, provider, updated, attempt), rejected, [])
   if (next === undefined || fresh.wanted.kind !== 'wanted') {
     const tried = rejected.length > 1 ? ` (tried ${rejected.map(placementText).join('; ')})` : ''
     return failCreate(tx, lock, work, outcome.code, error + tried)

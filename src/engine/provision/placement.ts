@@ -1,6 +1,7 @@
 /** Chooses where an attempt creates its box. */
 import { freeHosts } from '../../model/host.ts'
 import { capacityMemoryMs, nextPlacement, type Placement } from '../../model/provision/machine.ts'
+import { type RejectedPlacement, withSpotFallback } from '../../model/provision/spot.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { identityOf, placementOf, rejectedSince, type AttemptRow } from '../../store/attempts.ts'
 import { listHostRecords } from '../../store/hosts.ts'
@@ -22,11 +23,18 @@ export const placementsOf = async (
   if (instance.host_zone !== null) return [{ location: attempt.location, choice: { type: machine.type ?? '', zone: instance.host_zone } }]
   const hosts = needsHost(provider, work) ? await listHostRecords(session, instance.project) : []
   const identities = freeHosts(hosts, instance.backend).flatMap((host) => identityOf(host.attempt) ?? [])
-  return provider.placements?.(machine, config, identities) ?? [placementOf(attempt)]
+  const offered = provider.placements?.(machine, config, identities) ?? [placementOf(attempt)]
+  return withSpotFallback(offered, rejectedPlacements(work), config)
 }
 
-export const rejectedPlacements = ({ attempts }: ProvisionWork): Placement[] =>
-  attempts.filter((one) => one.rejection !== null).map(placementOf)
+export const rejectedPlacements = ({ attempts }: ProvisionWork): RejectedPlacement[] =>
+  attempts.flatMap((one) => (one.rejection === null ? [] : [{ ...placementOf(one), code: one.rejection }]))
+
+/** The work as it is once this attempt's rejection is stored. */
+export const withRejection = <Work extends ProvisionWork>(work: Work, { id }: AttemptRow, rejection: string | null): Work => ({
+  ...work,
+  attempts: work.attempts.map((one) => (one.id === id ? { ...one, rejection } : one)),
+})
 
 /** An attempt keeps the placement of its first call. Undefined if there is none left to try. */
 export const choosePlacement = async (

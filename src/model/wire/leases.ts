@@ -108,6 +108,8 @@ export interface LeaseView {
   }
   /** When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be. */
   destroyedAt?: string
+  /** Present only if spot was requested, and the machine is on demand because spot capacity or quota ran out. */
+  spotFallback?: boolean
   /** What a provisioning lease is waiting for, such as an image pull. */
   progress?: string
   /** Present only while its create or removal waits for the account's rate limit, until this time. */

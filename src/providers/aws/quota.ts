@@ -1,4 +1,5 @@
 /** Compares the backend's types with the account's vCPU quotas, which a dry run ignores. A new account may have as little as one vCPU. */
+import { dependsOnSpot } from '../../model/provision/spot.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { CloudError, hasCode } from '../cloud/errors.ts'
@@ -41,7 +42,7 @@ export const checkQuotas = async (account: Account, regions: readonly string[], 
     const url = new URL('/', endpoint || `https://servicequotas.${region}.amazonaws.com`)
     const limits = new Map<string, Promise<number>>()
     return ec2.config.types.map(async (type) => {
-      const code = quotaCodes.find(([types]) => types.test(type))?.[ec2.config.spot ? 2 : 1]
+      const code = quotaCodes.find(([types]) => types.test(type))?.[dependsOnSpot(ec2.config) ? 2 : 1]
       if (code === undefined) return null
       const info = await describeType(ec2, type, context).catch((error: unknown) => {
         if (hasCode(error, /^UnknownType$/)) return null

@@ -1,4 +1,5 @@
 /** Which sizes the subscription may create. These reads need a role on the subscription, such as Reader. */
+import { dependsOnSpot } from '../../model/provision/spot.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { allPages } from '../cloud/pages.ts'
@@ -57,7 +58,7 @@ const offerIn = async (arm: Arm, region: string): Promise<Offer> => {
     if (zones.length > 0 && !zones.some((zone) => isOpenIn(sku, zone)))
       return `${size} is not available in zone ${zones.join(' or ')} of ${region}`
     const cores = Number(capability(sku, 'vCPUs') ?? 1)
-    const counted = arm.config.spot ? ['lowprioritycores'] : ['cores', sku.family?.toLowerCase()]
+    const counted = dependsOnSpot(arm.config) ? ['lowprioritycores'] : ['cores', sku.family?.toLowerCase()]
     const full = usages.find(({ name, currentValue, limit }) => counted.includes(name.value.toLowerCase()) && limit - currentValue < cores)
     return full ? `quota ${full.name.value} has ${full.limit - full.currentValue} of ${full.limit} vCPUs free in ${region}` : null
   }

@@ -1,6 +1,7 @@
 /** The settings that backends of virtual machines have in common. */
 import { isIPv4 } from 'node:net'
 import type { MachineChoices, MachineSpec, Placement } from '../../model/provision/machine.ts'
+import type { SpotSettings } from '../../model/provision/spot.ts'
 import { ConfigError, type Config } from '../contract.ts'
 import type { Format, SettingsReader } from './settings.ts'
 import { loginNamePattern } from './user-data.ts'
@@ -17,10 +18,9 @@ export interface MachineSettings {
 }
 
 /** For clouds on which a lease can choose a disk size and spot. */
-export interface SizeSettings {
+export interface SizeSettings extends SpotSettings {
   diskGB: number
   maxDiskGB: number
-  spot: boolean
 }
 
 const cidr: Format = [/^[\d.]+\/(?:[12]?\d|3[0-2])$/, 'an IPv4 CIDR block such as 203.0.113.0/24']
@@ -55,6 +55,7 @@ export const readSizeSettings = (read: SettingsReader): SizeSettings => ({
   diskGB: read.integer('diskGB', 1, 16_384) ?? 30,
   maxDiskGB: read.integer('maxDiskGB', 1, 16_384) ?? 200,
   spot: read.flag('spot') ?? false,
+  ...(read.flag('spotFallback') && { spotFallback: true }),
 })
 
 /** For `keptSettings`: a backend that has the default types of an earlier version keeps them. */

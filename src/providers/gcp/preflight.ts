@@ -1,4 +1,5 @@
 /** Reads what would refuse a create although the permissions allow it: a missing network, quotas and organization policies. */
+import { dependsOnSpot } from '../../model/provision/spot.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { checksOf } from '../cloud/checks.ts'
 import type { CallContext } from '../contract.ts'
@@ -34,7 +35,7 @@ const obstaclesIn = async (gcp: Gcp, region: string, context: CallContext): Prom
   return config.types.map((type) => {
     const [, family = '', cores = 1] = /^(\w+)-(?:(?:standard|highmem|highcpu|custom)-(\d+))?/.exec(type) ?? []
     const needs: Record<string, number> = {
-      [/^(?:e2|n1|f1|g1)$/.test(family) ? 'CPUS' : `${family.toUpperCase()}_CPUS`]: config.spot ? 0 : Number(cores),
+      [/^(?:e2|n1|f1|g1)$/.test(family) ? 'CPUS' : `${family.toUpperCase()}_CPUS`]: dependsOnSpot(config) ? 0 : Number(cores),
       INSTANCES: 1,
       IN_USE_ADDRESSES: config.privateAddress ? 0 : 1,
       SSD_TOTAL_GB: /^pd-(?:balanced|ssd)$/.test(diskTypeOf(config, type)) ? config.diskGB : 0,

@@ -2,12 +2,15 @@
 import { randomBytes } from 'node:crypto'
 import { afterEach, expect, it } from 'vitest'
 import { addBackend, addHold, createFleet, listFindings, listFleets, removeHold, scaleFleet } from '../../../src/engine/admin/index.ts'
+import { setMonthlyCap } from '../../../src/engine/admin/access/projects.ts'
+import { createPricer } from '../../../src/engine/cost/pricer.ts'
 import { createLeaseChecks } from '../../../src/engine/leases/check.ts'
 import { createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { hex } from '../../../src/lib/ids.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { context as callContext } from '../../../src/plugin/conformance/request.ts'
 import { discardNow } from '../../keeping/support.ts'
+import { lostAnswers, refuseSpot } from '../../support/aws/spot.ts'
 import { withAws } from '../../support/aws/suite.ts'
 import { sqliteDatabase } from '../../support/databases.ts'
 import { drain, runSweep } from '../../support/drain.ts'
@@ -152,6 +155,56 @@ withAws('leases on aws', () => {
     expect(await w.lease()).toMatchObject({ state: 'active', location: 'us-east-2' })
     expect(launches()).toHaveLength(8)
     await elapseUntil(w.engine, 5000, 'the key pairs of the rejected attempts are deleted', async () => (await w.leftovers()).length === 0)
+  })
+
+  const withFallback = { spot: true, spotFallback: true, types: 't3.micro' }
+
+  it.each(lostAnswers)('gets one on-demand instance for a refused spot request, and leaves nothing, if %s is lost', async (lost) => {
+    const w = await open({ ...withFallback, elasticIp: true, visibilitySeconds: 10 })
+    const markets = refuseSpot(w.proxy, lost)
+    const lease = await w.when((await w.start()).id, ({ state }) => state !== 'provisioning', 20_000)
+    expect(lease).toMatchObject({ state: 'active', spotFallback: true })
+    expect(markets().join()).toBe(lost === 'the refusal' ? 'spot,spot,on-demand' : 'spot,on-demand')
+    await elapseUntil(w.engine, 20_000, 'only one group is left', async () => (await w.leftovers()).length === 5)
+    await w.release(lease.id)
+    expect([w.proxy.instances.size, await w.leftovers(), await w.findings()]).toEqual([1, [], []])
+  })
+
+  it('keeps a spot instance whose answer was lost, although every repeat is refused', async () => {
+    const w = await open(withFallback)
+    const restore = w.proxy.inject(({ action }) => {
+      if (action !== 'RunInstances') return undefined
+      restore()
+      return 'lose-answer'
+    })
+    const markets = refuseSpot(w.proxy)
+    const { state, spotFallback } = await w.lease()
+    expect([state, spotFallback, markets(), w.proxy.instances.size]).toEqual(['active', undefined, ['spot'], 1])
+  })
+
+  it('fails a refused spot request by default', async () => {
+    const w = await open({ spot: true, types: 't3.micro' })
+    const markets = refuseSpot(w.proxy)
+    expect([(await w.lease()).failureCode, markets()]).toEqual(['capacity', ['spot']])
+  })
+
+  it('pools and reuses a machine that fell back, and counts its on-demand price towards the cap', async () => {
+    const w = await open({ ...withFallback, spot: false })
+    const { context } = w.engine
+    w.provider.price = async ({ choice }) => ({ perHour: choice.market === 'spot' ? 1 : 100, currency: 'USD' })
+    refuseSpot(w.proxy)
+    await createFleet(context, root, { name: 'ci', size: 1, backend: 'ec2', machine: { spot: true } })
+    await elapseUntil(w.engine, 5000, 'the pool fills', async () => (await listFleets(context, root))[0].ready === 1)
+    const [pooled] = w.running()
+    expect(await w.lease({ fleet: 'ci', ttlSeconds: 600 })).toMatchObject({ cloudID: pooled.id, spotFallback: true })
+    const request = { reuse: 'dev', machine: { spot: true } }
+    const { id } = await w.lease(request)
+    await createPricer(context).run()
+    expect(await w.lease(request)).toMatchObject({ id, spotFallback: true, price: { perHour: 100 } })
+    await setMonthlyCap(context, root, 'default', { amount: 1, currency: 'USD' })
+    await elapse(context.store, 120_000)
+    await createPricer(context).run()
+    await expect(w.start()).rejects.toMatchObject({ code: 'cap_reached' })
   })
 
   it('deletes the key pair and address at once when a new instance was terminated by hand', async () => {

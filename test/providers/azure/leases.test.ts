@@ -150,6 +150,14 @@ describe('a create that fails half-way', () => {
     expect(await w.findings()).toEqual([])
   })
 
+  it('falls back from spot to on-demand when the allocation fails', async () => {
+    const w = await azureEngine({ spot: true, spotFallback: true, types: 'Standard_D2s_v5' })
+    w.fake.allocationError = ({ properties }) => (properties.priority === 'Spot' ? noCapacity : undefined)
+    const { state, spotFallback, cloudID } = await w.lease()
+    expect([state, spotFallback, w.fake.named(cloudID).properties.priority]).toEqual(['active', true, undefined])
+    await w.leaves(groupOf(cloudID))
+  })
+
   const steps = [/^PUT .*-pip$/, /^PUT .*-nic$/, putVm, /^PATCH /]
   it.each(steps)('is completed after a lost answer to %s', async (step) => {
     const w = await azureEngine()

@@ -83,6 +83,7 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
               Location: lease.location,
               Resource: lease.cloudID && <code>{lease.cloudID}</code>,
               Machine: lease.machine && <Tags of={lease.machine} />,
+              Spot: lease.spotFallback ? 'Fell back to on-demand' : undefined,
               Cost: <Hourly of={lease} />,
               Labels: <Tags of={lease.labels} />,
             }}
