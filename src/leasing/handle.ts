@@ -147,6 +147,8 @@ export const acquireLease = async (holder: Holder, given: TreeRequest, options: 
   // A failed explanation must not lose the new lease.
   if (isOfTree && !created.reused) named.push(...(await reportNewVariant(holder, created.lease, options.installs).catch(() => [])))
   if (request.reuse !== undefined && !created.reused) named.push(...(await reportEarlierEdits(holder)))
+  if (isOfTree && !created.reused) named.push(...(await reportEarlierData(holder, created.lease)))
+  if (created.lease.spotFallback && !created.reused) holder.reporter.warn(`lease ${created.lease.id} ${spotFallbackText}`)
   await cleanBeside(holder, request, named)
   await reportOverdue(holder, created.lease.backend)
   return handleOf(holder, created, createAgain)

@@ -123,7 +123,7 @@ export const treeLeases = async (holder: Holder): Promise<LeaseView[]> => {
   return (await myLiveLeases(holder.client)).filter(({ reuse }) => reuse?.startsWith(prefix))
 }
 
-const myRecentLeases = async ({ client }: Holder): Promise<LeaseView[]> =>
+export const myRecentLeases = async ({ client }: Holder): Promise<LeaseView[]> =>
   (await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { mine: true, limit: pageSize } })).leases
 
 /** Returns a test of whether a lease is of this work tree's current branch, or shared by all its branches. */

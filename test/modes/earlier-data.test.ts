@@ -17,6 +17,7 @@ const psql = (query) => `run -- PGPASSWORD=${db.env.POSTGRES_PASSWORD} psql -h d
 const select = psql('select * from notes')
 const services = { db: { ...db, ready: 'pg_isready -q' } }
 const image = 'leasehold-test-rebuilt:1'
+const nineDays = 9 * 24 * 60
 const guide = readFileSync(join(import.meta.dirname, '../../docs/guide/docker.md'), 'utf8')
 const recipe = /## Carry a database over.*?```sh\n(.*?)```/s.exec(guide)[1]
 
@@ -61,9 +62,9 @@ withOwnDocker('earlier data', () =>
   describe("a work tree's data", slow, () => {
     beforeAll(async () => importServiceImages((await dockerEngine()).host), slow.timeout)
 
-    it('is named with its time when a service is added, and can be carried over', async () => {
+    it('is named with its time when a service is added after its week, and can be carried over', async () => {
       const { id, notice, ok, json, configure, sleep, expectCarriedOver } = await open()
-      await sleep()
+      await sleep(nineDays)
       configure({ services: { ...services, cache } })
       const { err } = await ok('run -q --trust -- true')
       expect(err).toContain(`${notice}${(await json(`status ${id}`)).expired.cleanupAt}. Undo the change`)

@@ -77,5 +77,7 @@ export const dataEndDirect = async (runtime: DirectRuntime, leaseID: string): Pr
   const record = await loadRecord(runtime, leaseID)
   if (await hasLost(runtime.context, record, 'service-data')) return { kind: 'deleted' }
   const at = await cleanupAtOf(runtime, record)
-  return at === null ? { kind: 'kept' } : { kind: 'timed', at: Math.max(at, await runtime.context.store.now()) }
+  if (at === null) return { kind: 'kept' }
+  if (at > (await runtime.context.store.now())) return { kind: 'timed', at }
+  return { kind: (await deletionBlock(runtime, record)) === null ? 'overdue' : 'held' }
 }

@@ -3,8 +3,8 @@ import { iso } from '../../lib/iso-time.ts'
 import type { LeaseView } from '../wire/index.ts'
 import { areOfOneTree, differingAspects } from './tree-name.ts'
 
-/** `kept`: only the user deletes it. `held`: a hold or a freeze blocks a deletion that was ordered. `at` is in ms. */
-export type DataEnd = { kind: 'deleted' | 'kept' | 'held' } | { kind: 'timed'; at: number }
+/** `kept`: only the user deletes it. `held`: a hold or a freeze blocks a deletion that is due. `at` is in ms. */
+export type DataEnd = { kind: 'deleted' | 'kept' | 'held' | 'overdue' } | { kind: 'timed'; at: number }
 
 export type EarlierBox = LeaseView & { isGone: boolean }
 
@@ -35,8 +35,12 @@ export const emptyServicesText = ({ services = [] }: LeaseView): string =>
 export const earlierDataText = (created: LeaseView, earlier: LeaseView, end: DataEnd): string => {
   const box = `${earlier.id} (${earlier.slug})`
   if (end.kind === 'deleted') return `The earlier data, in ${box}, was deleted`
-  const untimed = end.kind === 'held' ? 'its hold or freeze ends' : 'you delete that box'
-  const until = end.kind === 'timed' ? iso(end.at) : untimed
+  const events = {
+    kept: 'you delete that box',
+    held: 'its hold or freeze ends',
+    overdue: `the next run's cleanup, unless you first run "leasehold stop ${earlier.id} --retain"`,
+  }
+  const until = end.kind === 'timed' ? iso(end.at) : events[end.kind]
   const isUsable = earlier.state === 'active' && end.kind !== 'held' && earlier.expired?.wakes !== false
   const undo = isUsable && changesOf(created, earlier).length > 0 ? 'Undo the change to use that box again. ' : ''
   return `The earlier data stays in ${box} until ${until}. ${undo}To copy the data, see "Carry a database over" in docs/guide/docker.md`
