@@ -28,7 +28,7 @@ export const gatherStays = async (claims: ClaimStore, deleter: Deleter, sources:
     ...claims.resultFacts(leaseID),
     isKept,
     waits,
-    use: obeys(deleter, 'in_use') ? await sources.readUse() : 'none',
+    use: obeys(deleter, 'in_use') || obeys(deleter, 'open') ? await sources.readUse() : 'none',
     isAwaitingFetch: abandoned.some(({ result }) => awaitsFetch(result, { isCi: caller?.isCi === true })),
     isUnreadOnOtherBranch: obeys(deleter, 'other_branch') && (await caller?.isUnreadOnOtherBranch()) === true,
   }

@@ -119,6 +119,12 @@ const onDockerOnly = {
     expect(await useBox(fail)).toBe('active')
     expect((await follow({ err: warnings.at(-1) })).status).toBe(0)
     expect(home(`find ${/ ([^ ]+)"$/.exec(warnings.at(-1))[1]} -name result -exec cat {} +`)).toBe('rows\n')
+    // A full disk also prevents the record of the failure.
+    const failUnrecorded = (box) => {
+      sh(options.environment.LEASEHOLD_DATA, `mkdir -p claim-files/${box.id}; touch claim-files/${box.id}/unsaved`)
+      return fail(box)
+    }
+    expect([await useBox(failUnrecorded), warnings.at(-2)]).toEqual(['active', expect.stringContaining('could not record')])
     expect(await useBox((box) => fail(box).then(() => box.release()))).toBe('released')
   },
   async 'await using leaves a box whose syncBack failed, and release() warns of its edits'({ options, write, json }) {
