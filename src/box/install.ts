@@ -1,4 +1,5 @@
 /** Installs a repository's dependencies after a sync, unless the box already has them. */
+import { posix } from 'node:path'
 import { join } from 'node:path'
 import { Writable, Readable } from 'node:stream'
 import { stripVTControlCharacters } from 'node:util'
@@ -84,3 +85,7 @@ export const installIfChanged = async (
   const text = stripVTControlCharacters(output.text()).trimEnd()
   throw new BoxError('install_failed', text === '' ? why : `${why}:\n${output.isCut() ? '...' : ''}${text}`, { why, status })
 }
+
+/** @param files the paths and patterns of `install.files` */
+export const matchesInstallFiles = (files: readonly string[], path: string): boolean =>
+  files.map((file) => posix.normalize(file)).some((pattern) => path === pattern || posix.matchesGlob(path, pattern))

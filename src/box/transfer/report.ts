@@ -14,7 +14,8 @@ export const reportTransfer = (reporter: Reporter, { summary, warnings }: Transf
   for (const text of warnings) reporter.warn(text, 'transfer')
 }
 
-export const replacedWarning = "another checkout's sync replaced files in the box, so this result may not be that of your code"
+export const replacedWarning =
+  'a sync from another checkout or branch replaced files in the box, so this result may not be that of your code'
 
 const named = 10
 

@@ -87,13 +87,16 @@ export const parseList = (text: string): BoxList | null => {
 
 /** The first word is for the box's script: the checkout that synced last. */
 export const historyLine = (history: readonly SyncEvent[]): string => {
-  const events = history.map(({ id, checkout, changedFiles }) => `${id}:${checkout}:${Number(changedFiles)}`)
+  const events = history.map(
+    ({ id, checkout, changedFiles, switchedBranch }) => `${id}:${checkout}:${Number(changedFiles)}${switchedBranch ? 'b' : ''}`,
+  )
   return `${history.at(-1)?.checkout} ${events.join(' ')}\n`
 }
 
 export const parseHistory = (line: string): SyncEvent[] =>
-  Array.from(line.matchAll(/(\w{16}):(\w{16}):([01])/g), ([, id = '', checkout = '', flag]) => ({
+  Array.from(line.matchAll(/(\w{16}):(\w{16}):([01])(b)?/g), ([, id = '', checkout = '', flag, branchFlag]) => ({
     id,
     checkout,
     changedFiles: flag === '1',
+    ...(branchFlag && { switchedBranch: true }),
   }))

@@ -26,6 +26,8 @@ export interface Sides {
   listed: ReadonlyMap<string, Sent> | null
   /** Without it, earlier edits return too. */
   baseline: Baseline | undefined
+  /** The files that another command may be producing, which do not return. */
+  spared: ReadonlySet<string>
 }
 
 export interface Change {
@@ -115,9 +117,12 @@ export const fetchChanges = async (
   const { tree, base } = sides
   const visible = candidatesOf(sides)
   const hidden = await findHiddenEdits(session, base.sent, await session.list([], base.sent, new Map()))
-  const paths = [...new Set([...visible, ...hidden.edited.keys()])]
+  const edited = [...new Set([...visible, ...hidden.edited.keys()])]
+  const paths = edited.filter((path) => !sides.spared.has(path))
   paths.filter((path) => sides.box.files.has(path)).forEach(nameChecker(tree.root))
   const { present, hashes, withheld } = await readCandidates(session, sides, paths, stage, limitBytes)
+  for (const path of edited.filter((one) => sides.spared.has(one) && sides.box.files.has(one)))
+    withheld.push({ path, signature: sides.box.files.get(path) ?? '', why: 'left for a running command' })
   const changes: Change[] = []
   for (const path of paths.filter((one) => present.has(one) || !sides.box.files.has(one))) {
     const sent = base.sent.get(path)

@@ -6,7 +6,7 @@ import { messageOf } from '../../client/errors.ts'
 import { unlessAborted } from '../../lib/deadline.ts'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import type { Install } from '../../model/repo/defaults.ts'
-import { wereReplacedSince } from '../../model/repo/sharing.ts'
+import { hasOtherCodeSince, wereReplacedSince } from '../../model/repo/sharing.ts'
 import { isReadCurrent } from '../../model/repo/sync.ts'
 import { isOfUnfinishedRun, type UnsavedEdits } from '../../model/repo/unsaved.ts'
 import type { Connection } from '../connection.ts'
@@ -45,7 +45,7 @@ export interface TreeOptions {
   /** The sync waits for the runs of other checkouts. */
   waits: boolean
   /** Other checkouts see the caller as a run, until `release`. */
-  run?: Pick<Run, 'program' | 'withoutClient' | 'client' | 'watches'>
+  run?: Pick<Run, 'program' | 'withoutClient' | 'client' | 'watches' | 'replacesDetached'>
   /** With `sync.back`: what becomes of the edits that the box has already. Default: `stay`. */
   earlierEdits?: 'return' | 'stay'
   signal: AbortSignal
@@ -77,7 +77,7 @@ export interface Tree {
   /**
    * Never rejects, and can be called again.
    * @param endWord from the end of the run's command. If it shows that no sync has followed, the box's answer is not awaited
-   * @returns whether another checkout has replaced files; null if the box did not answer or has lost its history
+   * @returns whether another checkout or branch has replaced files; null if the box did not answer or has lost its history
    */
   release(endWord?: string): Promise<boolean | null>
   /** Releases without waiting for the box. */
@@ -99,7 +99,12 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
   const ownFolder = checkoutFolder(context, connection.lease, root)
   const label = `${hostname()}:${root}`.replaceAll(/\p{C}/gu, '?')
   const run: Run | undefined = options.run && { ...options.run, kind: sync.back ? 'returning' : 'attached', label }
-  const pairing = { ...pairingOf(context, connection, options.isUnused), waits: options.waits, limitBytes: sync.limitBytes }
+  const pairing = {
+    ...pairingOf(context, connection, options.isUnused),
+    waits: options.waits,
+    limitBytes: sync.limitBytes,
+    installFiles: options.install?.files,
+  }
   // The box takes the end of a run's session for the death of its client, so `signal` ends it only during the sync.
   const session = new AbortController()
   const abort = (): void => session.abort(signal.reason)
@@ -128,7 +133,7 @@ const renewMs = 10_000
 const releaseMs = 15_000
 
 /** @returns a function that ends the run */
-const keepRunAlive = ({ session, record, returning }: Synced, signal: AbortSignal): Tree['release'] => {
+const keepRunAlive = ({ session, record, returning }: Synced, { run, signal }: TreeOptions): Tree['release'] => {
   const renewing = setInterval(() => session.renew(), renewMs).unref()
   return async (endWord = '') => {
     clearInterval(renewing)
@@ -141,7 +146,9 @@ const keepRunAlive = ({ session, record, returning }: Synced, signal: AbortSigna
     const answer = unlessAborted(session.release(), AbortSignal.timeout(releaseMs)).catch(() => null)
     const use = await unlessAborted(answer, signal).catch(() => null)
     session.cancel()
-    return use && wereReplacedSince(record, use.history)
+    // A watch follows the checkout, so its command serves the new branch.
+    const wereReplaced = run?.watches ? wereReplacedSince : hasOtherCodeSince
+    return use && wereReplaced(record, use.history)
   }
 }
 
@@ -211,7 +218,7 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
   const { sync, signal } = options
   const synced = await send(context, connection, options)
   const { record, session } = synced
-  const endRun: Tree['release'] = options.run ? keepRunAlive(synced, signal) : () => Promise.resolve(false)
+  const endRun: Tree['release'] = options.run ? keepRunAlive(synced, options) : () => Promise.resolve(false)
   let releasing: Promise<boolean | null> | undefined
   const release: Tree['release'] = (endWord) => {
     releasing ??= endRun(endWord)

@@ -38,7 +38,8 @@ export const recordInstall = async (shell: Shell, pairing: Pairing, { tree, reco
     // Files that another sync has replaced meanwhile are left out.
     const isAsSent = (path: string): boolean =>
       [listed ?? record.sent, record.sent].every((sent) => sent.get(path)?.hash === base.sent.get(path)?.hash)
-    const changed = [...onBox].filter(([path]) => !isInGitFolder(path) && isAsSent(path))
+    const spared = new Set(base.spared)
+    const changed = [...onBox].filter(([path]) => !isInGitFolder(path) && !spared.has(path) && isAsSent(path))
     const { hashes, problem } = await readFiles(
       session,
       changed.filter((entry): entry is [string, Signature] => entry[1] !== null),

@@ -25,6 +25,8 @@ export interface SyncRecord {
   /** How often a sync has given the box's edits to another branch. */
   switches?: number
   sent: Map<string, Sent>
+  /** The changed files that the last sync left in the box for a running command. */
+  spared: string[]
   /** The box's edits that the latest syncs replaced. */
   replacements: Replacement[]
   /** How many rows the box's list has, including outdated ones. */
@@ -54,7 +56,7 @@ type Row = [
   changedAt?: string | null | undefined,
 ]
 
-type Stored = Omit<SyncRecord, 'sent'> & { rows: Row[]; removed?: string[] }
+type Stored = Omit<SyncRecord, 'sent' | 'spared'> & { rows: Row[]; removed?: string[]; spared?: string[] }
 
 /** What a file had when it was last read or written. */
 interface Snapshot {
@@ -109,10 +111,10 @@ export const readRecord = (file: string, earlier = file): SyncRecord => {
       // An append was interrupted, and counts as not made. Without a snapshot, the next write replaces the file.
       return record
     }
-    const { rows, removed = [], ...rest } = change
+    const { rows, removed = [], spared = [], ...rest } = change
     for (const path of removed) sent.delete(path)
     addRows(sent, rows)
-    record = { ...rest, sent }
+    record = { ...rest, spared, sent }
   }
   const room = first.length * mostAppendedShare - (text.length - first.length)
   if (first.length >= largeRecord) snapshots.set(sent, { version, rows: rowsOf(sent), room })
@@ -124,7 +126,16 @@ export const parseRecord = (json: unknown): SyncRecord => {
   const { rows, ...rest } = Array.isArray(stored) ? { rows: stored } : stored
   const sent = new Map<string, Sent>()
   addRows(sent, rows)
-  const lists = { history: [], replacements: [], excludes: [], foreign: [], installedFiles: [], copiedFiles: [], savedCommits: [] }
+  const lists = {
+    history: [],
+    spared: [],
+    replacements: [],
+    excludes: [],
+    foreign: [],
+    installedFiles: [],
+    copiedFiles: [],
+    savedCommits: [],
+  }
   return { checkout: hex(8), listRows: 0, ...lists, ...rest, sent }
 }
 

@@ -1,6 +1,6 @@
-/** Asks a shared box whether another checkout has replaced its files. Commands that follow each other closely share one session for this. */
+/** Asks a shared box whether another checkout or branch has replaced its files. Commands that follow each other closely share one session for this. */
 import { unlessAborted } from '../../lib/deadline.ts'
-import { wereReplacedSince } from '../../model/repo/sharing.ts'
+import { hasOtherCodeSince } from '../../model/repo/sharing.ts'
 import type { Connection } from '../connection.ts'
 import { type Dialogue, runScript, startDialogue } from '../script.ts'
 import { parseHistory, stateFolder } from './box-list.ts'
@@ -49,7 +49,7 @@ export const watchReplacements = (connection: Connection, ended: AbortSignal): R
   return {
     prepare: () => void open(),
     async since(record, signal) {
-      const wereReplaced = wereReplacedSince(record, parseHistory(await readHistory(signal)))
+      const wereReplaced = hasOtherCodeSince(record, parseHistory(await readHistory(signal)))
       if (wereReplaced === null) throw new Error('the box has lost its list of sent files, as after "git clean -x"')
       return wereReplaced
     },

@@ -41,6 +41,7 @@ answer() {
     children | ctimes) checked "$request" ;;
     names) checked xargs -0 sh -c 'exec find "$@" -mindepth 1 -maxdepth 1 -print0' sh ;;
     paths) cat > /dev/null; checked find . -name node_modules -prune -o -name .git -prune -o -type f -print0 ;;
+    starts) cat > /dev/null; printf '%s\0' "$_lh_job/began" "$_lh_place"-run.[0-9]*/command | checked ctimes ;;
     users) cat > /dev/null; await_ending_commands; print_users ;;
     read) checked xargs -0 cat ;;
     readlink) checked xargs -0 -n 1 readlink ;;
@@ -127,7 +128,10 @@ apply() {
   [ -f $state/.gitignore ] || { mkdir -p $state && echo '*' > $state/.gitignore; } || return
   [ ! -f "$stage/save" ] || mv "$stage/old.tar" "$archive" || return
   mv -f "$stage/history" $state/history || return
-  [ ! -f "$stage/changes" ] || [ -z "$detached" ] || true > "$_lh_job/replaced"
+  case $detached in
+    other) [ ! -f "$stage/changes" ] || true > "$_lh_job/replaced" ;;
+    own) [ ! -f "$stage/switch" ] || true > "$_lh_job/replaced" ;;
+  esac
   [ ! -s "$stage/steps" ] || remove < "$stage/steps" || return
   (cd "$stage/new" && set_times && { signatures < ../names > ../signatures || [ -s ../signatures ]; }) || return
   [ ! -f "$stage/list" ] || mv -f "$stage/list" $state/list || return

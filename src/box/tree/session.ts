@@ -60,6 +60,8 @@ export interface TreeUse {
   /** The commands of this checkout that are running, with or without a client. */
   own: TreeUser['kind'][]
   commands: RunningCommand[]
+  /** This checkout's running detached command, and the file that was written when it began. */
+  detached: { name: string; marker: string } | undefined
 }
 
 export interface BoxFacts extends TreeUse {
@@ -95,8 +97,10 @@ const parseUse = (text: string): TreeUse => {
   })
   const commands = lines.flatMap(parseCommand)
   const own = commands.filter(({ isOwn, remains }) => isOwn && remains === 'leader').map(({ kind }) => kind)
-  if (lines.includes('own detached')) own.push('detached')
-  return { history: parseHistory(history), others, own, commands }
+  const [, name = '', marker] = /^own detached (\S*) (.+)/m.exec(text) ?? []
+  const detached = marker === undefined ? undefined : { name, marker }
+  if (detached) own.push('detached')
+  return { history: parseHistory(history), others, own, commands, detached }
 }
 
 const parseFacts = (reply: Buffer): BoxFacts => {
@@ -128,6 +132,8 @@ export interface Run extends TreeUser {
   /** Names the lock that the client has while its command runs. A detached run has none. */
   client?: string | undefined
   watches?: boolean
+  /** The run stops the detached command, so its sync leaves no file for that. */
+  replacesDetached?: boolean
 }
 
 export interface Caller {
@@ -161,10 +167,10 @@ export interface SyncSession {
   list(others: readonly string[], sent: ReadonlyMap<string, Sent>, onBox: Map<string, Signature | null>): Promise<ChangeTimes>
   /**
    * Lists folders with or without signatures, inode change times or the paths of all files, or reads files or links. A run can also ask
-   * after its turn. `problem` is set if the output is incomplete.
+   * after its turn. `problem` is set if the output is incomplete. `starts` lists the change times of the files that mark a command's start.
    */
   query(
-    request: 'children' | 'names' | 'ctimes' | 'paths' | 'read' | 'readlink',
+    request: 'children' | 'names' | 'ctimes' | 'starts' | 'paths' | 'read' | 'readlink',
     paths: readonly string[],
   ): Promise<{ output: Buffer; problem: string | null }>
   /** Ends the turn. @returns null if a file changed after it was listed; nothing was then applied */

@@ -20,6 +20,8 @@ export interface Replaced extends BoxEdits {
   signatures: ReadonlyMap<string, Signature | null>
   /** Where the box will keep the edited files. */
   archive: string | undefined
+  /** The changed files that stay for a running command. An unfinished `--sync-back` may have written them too. */
+  spared: ReadonlyMap<string, Signature | null>
 }
 
 interface Created {
@@ -99,7 +101,12 @@ export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Rep
     const { files, repositories, problem } = await findCreated(turn, tree, unfinished, replaced)
     const withCommits = new Set([...repositories, ...(replaced.hasCommits ? ['.git'] : [])])
     for (const text of await saveNewCommits(turn, tree, withCommits, keeping)) warn(text)
-    const uncopied = await copyResults(turn, files, replaced)
+    const deleted = [...replaced.deleted]
+    for (const [path, signature] of unfinished.length > 0 ? replaced.spared : []) {
+      if (signature === null) deleted.push(path)
+      else files.set(path, signature)
+    }
+    const uncopied = await copyResults(turn, files, { ...replaced, deleted })
     const mayDrop = uncopied.tooLarge.length > 0 && (await mayIgnoreResults(turn.pairing, turn.record, tree, unfinished))
     const dropped = new Set(mayDrop ? await ignoredIn(tree.root, tree.environment, uncopied.tooLarge) : [])
     const missing = uncopied.missing.filter((path) => !dropped.has(path))

@@ -12,7 +12,8 @@ import type { Keeping } from './backup.ts'
 import { checkReturn, type ReturnFacts } from './check-return.ts'
 import { ignoreRulesOf, type RuleChange } from './ignore.ts'
 import { findOnlyInBox } from './only-in-box.ts'
-import { listTree } from './read-box.ts'
+import { findProduced } from './producers.ts'
+import { type BoxTree, listTree } from './read-box.ts'
 import { parseRecord, type SyncRecord, writeRecord } from './record.ts'
 import { type Returned, returnFiles } from './return-files.ts'
 import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
@@ -101,6 +102,15 @@ const rulesForFetch = async (
   return { current: ignoreRulesOf(tree), earlier: ending.flatMap(({ rules }) => rules ?? []) }
 }
 
+/** A run never returns what its sync has spared, or is about to spare. A fetch returns those files once their command has ended. */
+const findSpared = async (turn: Turn, by: Returner, box: BoxTree): Promise<Set<string>> => {
+  if (by.kind === 'run') return new Set(by.synced.spared)
+  const { sent, spared } = turn.record
+  const isChanged = (path: string): boolean => (box.files.get(path) ?? null) !== sent.get(path)?.signature
+  const changed = by.kind === 'fetch' ? spared : [...sent.keys()].filter(isChanged)
+  return new Set((await findProduced(turn, changed)).keys())
+}
+
 const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Returned | { refusal: string }> => {
   const { session, record, pairing } = turn
   const { by } = options
@@ -126,14 +136,16 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const base = synced === record && copy !== undefined ? parseRecord(copy) : synced
   const listed = await readList(session, record)
   const rules = await rulesForFetch(turn, tree, earlier)
-  const sides = { tree, box: await listTree(session, tree, base.sent, { rules }), base, listed, baseline: run?.baseline }
+  const box = await listTree(session, tree, base.sent, { rules })
+  const sides = { tree, box, base, listed, baseline: run?.baseline, spared: await findSpared(turn, by, box) }
   const warnings = await saveNewCommits(turn, tree, sides.box.repositories, options)
   const checked: ReturnFacts = { tree, synced, stored: record, edits: run ? 'run' : 'earlier', unfinished }
   const { rows, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })
   warnings.push(...returned.warnings, ...(await recordReturn(turn, listed, rows)))
   applyChanges(own.sent, rows)
 
-  const state = isStillRunning ? 'unfinished' : returned.state
+  const lacksCopy = earlier.length > 0 && returned.notReturned.some(({ path, savedTo }) => savedTo === null && sides.spared.has(path))
+  const state = isStillRunning || lacksCopy ? 'unfinished' : returned.state
   for (const entry of entries)
     pairing.unsaved.update(
       entry,

@@ -23,6 +23,7 @@ import { readRecord, type SyncRecord, writeRecord } from './record.ts'
 import { isReturning, lockReturn, waitForReturn } from './return-lock.ts'
 import type { Run, SyncSession } from './session.ts'
 import { settleUnfinished } from './settle.ts'
+import { type Spared, spareProduced } from './spare.ts'
 import { incompleteWarning } from './survey.ts'
 import { reportBranchSwitch, takeOver } from './take-over.ts'
 import { inTurn, type Pairing, type Turn } from './turn.ts'
@@ -89,10 +90,10 @@ const noteReplacement = ({ record, pairing }: Turn, { edited, deleted }: BoxEdit
   writeRecord(pairing.record, { ...readRecord(pairing.record), replacements: record.replacements })
 }
 
-const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, steps: Steps): ReturnType<typeof planArchive> => {
+const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, { steps, files: spared }: Spared): ReturnType<typeof planArchive> => {
   const edits = await findBoxEdits(turn.session, tree, turn.record, steps)
   const archive = await planArchive(turn, edits, steps)
-  await settleUnfinished(turn, tree, { ...edits, signatures: steps.replaced, archive: archive.save?.archive })
+  await settleUnfinished(turn, tree, { ...edits, signatures: steps.replaced, archive: archive.save?.archive, spared })
   noteReplacement(turn, edits, archive.save?.archive)
   const undone = [...edits.edited, ...edits.deleted]
   const { installRecord } = await turn.session.facts
@@ -118,13 +119,17 @@ const checkImage = async ({ session, record }: Turn, { tree, imageFiles }: BoxSu
 const applySteps = async (
   turn: Turn,
   { tree, isRecordOld, head }: BoxSurvey & { head: Head },
-  steps: Steps,
+  { steps, files }: Spared,
   archive: Pick<Update, 'save' | 'discard'>,
 ): Promise<string[] | null> => {
   const { session, record, pairing, run } = turn
   const settingsOf = (one: SyncRecord): string =>
-    JSON.stringify([one.head, one.switches, one.mixedWith, one.foreign, one.unlisted, one.excludes])
+    JSON.stringify([one.head, one.switches, one.mixedWith, one.foreign, one.unlisted, one.excludes, one.spared])
   const before = settingsOf(record)
+  const unexamined = record.spared.filter((path) => pairing.partial && !pairing.partial.paths.includes(path))
+  record.spared = [...unexamined, ...files.keys()]
+  const isOtherBranch = record.head !== undefined && record.head.branch !== head.branch
+  const switchesBranch = isOtherBranch && [...steps.send, ...steps.remove].some((path) => !path.startsWith('.git/'))
   const problem = await takeOver(turn, tree, head)
   if (problem !== null && run?.kind === 'returning')
     throw new Error(`cannot list all files in the box, which --sync-back needs: ${problem}`)
@@ -140,7 +145,7 @@ const applySteps = async (
   const reading = entriesOf(tree, record, steps, folders)
   const entries = pairing.partial ? [...reading] : reading
   await pairing.partial?.beforeSending(await session.facts)
-  const applied = await updateBox(session, record, { ...archive, steps, entries, rows })
+  const applied = await updateBox(session, record, { ...archive, steps, entries, rows, switchesBranch })
   if (applied === null) return null
   writeRecord(pairing.record, record)
   const { moved, to } = applied
@@ -164,16 +169,18 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
   const { session, record, pairing, run } = turn
   const [found, head] = await Promise.all([surveyBox(session, record, reading, pairing), reading.then(readHead)])
   const { tree } = found
-  const steps = await plan(session, found)
-  const wait = await giveWay(turn, steps)
+  const planned = await plan(session, found)
+  const wait = await giveWay(turn, planned)
   if (wait) return wait
 
   const aboutAbandoned = pairing.partial ? [] : await checkAbandoned(turn, run)
+  const spared = await spareProduced(turn, tree, planned)
+  const { steps } = spared
   const baseline = run?.kind === 'returning' ? await prepareReturn(session, tree, steps) : undefined
-  const archive = await protectEdits(turn, found, steps)
+  const archive = await protectEdits(turn, found, spared)
   const aboutImage = pairing.partial ? [] : await checkImage(turn, found, steps)
   const lastBranch = record.head?.branch ?? head.branch
-  const moved = await applySteps(turn, { ...found, head }, steps, archive)
+  const moved = await applySteps(turn, { ...found, head }, spared, archive)
   if (moved === null) {
     await session.release()
     return 'outdated'
@@ -186,6 +193,7 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
   const warnings = [
     pairing.partial ? [] : incompleteWarning(tree, record.sent),
     tree.warnings ?? [],
+    spared.warnings,
     archive.warnings,
     found.warnings,
     aboutImage,

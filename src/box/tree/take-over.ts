@@ -14,7 +14,9 @@ export const takeOver = async ({ session, record, pairing }: Turn, tree: WorkTre
   const { history, others, own, isWatched } = await session.facts
   const scope = pairing.partial ? 'partial' : 'whole'
   const relation = record.head ? await relationTo(tree, record.head, head) : 'same'
-  const { branch, mixedWith } = decideTakeOver(record, { scope, relation, runningCommands: own.length, isWatched })
+  // The box does not list a run that did not sync, but a spared file shows that one is running.
+  const runningCommands = own.length + Math.min(record.spared.length, 1)
+  const { branch, mixedWith } = decideTakeOver(record, { scope, relation, runningCommands, isWatched })
   if (branch !== 'stays') record.head = head
   if (branch === 'changes') record.switches = (record.switches ?? 0) + 1
   record.mixedWith = mixedWith
@@ -32,8 +34,9 @@ export const takeOver = async ({ session, record, pairing }: Turn, tree: WorkTre
   if (action === 'unknown') return null
   const { files, problem, incomplete } = await listTree(session, tree, record.sent, { editedIgnoreFiles: 'skip' })
   if (problem !== null && wasShared) return problem
+  const sharedEdits = new Set(wasShared ? record.spared : [])
   const listed: ForeignFiles = {
-    foreign: [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path)),
+    foreign: [...files].filter(([path]) => sharedEdits.has(path) || (!record.sent.has(path) && !tree.files.has(path))),
     unlisted: problem !== null && incomplete.length > 0 ? { folders: await findUnlistable(session, incomplete), problem } : undefined,
   }
   Object.assign(record, action === 'complete' ? completeForeignFiles(earlier, listed) : listed)

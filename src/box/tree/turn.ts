@@ -11,6 +11,8 @@ import type { CheckoutEdits } from './unsaved-edits.ts'
 export interface PartialSync {
   /** The files that have changed at home. The tree has only these. */
   paths: readonly string[]
+  /** The files that an earlier step has skipped and named, because a running command had changed them. Each scan retries them. */
+  blocked: ReadonlySet<string>
   /** Called after the files have been read, and before the box changes. It cancels the sync by throwing. */
   beforeSending(facts: BoxFacts): Promise<void>
   /** A watch keeps a session and the record ready. */
@@ -41,6 +43,8 @@ export interface Pairing extends CheckoutEdits {
   /** For the edits of an unfinished `--sync-back`. */
   keeping: Keeping
   limitBytes?: number | undefined
+  /** The paths and patterns of `install.files`. */
+  installFiles?: readonly string[] | undefined
   warn: (text: string) => void
   info: (text: string) => void
 }

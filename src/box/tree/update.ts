@@ -42,6 +42,8 @@ export interface Update {
   save?: { paths: string[]; archive: string } | undefined
   /** Leasehold's own files to delete. */
   discard?: string[]
+  /** The files are those of another branch than at the last sync. */
+  switchesBranch?: boolean
 }
 
 /** A path, and the name under which `inodes.sh` keeps its present inode. */
@@ -49,11 +51,11 @@ const inodeLink = (path: string): string[] => (path.startsWith('.git/') ? [] : [
 
 /** Ends the turn, and brings `record` up to date in memory. @returns null if a file changed after it was listed */
 export const updateBox = async (session: SyncSession, record: SyncRecord, update: Update): Promise<Applied | null> => {
-  const { steps = noSteps(), entries = [], rows, save, discard = [] } = update
+  const { steps = noSteps(), entries = [], rows, save, discard = [], switchesBranch = false } = update
   const { send, touch, remove, emptied, displaced, timeGroups, replaced, waitsForNextSecond } = steps
   const facts = await session.facts
   const changedFiles = send.length + remove.length > 0
-  const history = withEvent(facts.history, { id: hex(8), checkout: record.checkout, changedFiles })
+  const history = withEvent(facts.history, { id: hex(8), checkout: record.checkout, changedFiles, switchedBranch: switchesBranch })
   const listRows = record.listRows + rows.length + 1
   const appends = isCurrent(record, facts.history) && listRows < 2 * record.sent.size + 100
   const newList = appends ? null : listEntry(record.sent.keys(), record.sent)
@@ -78,6 +80,7 @@ export const updateBox = async (session: SyncSession, record: SyncRecord, update
     yield textEntry('entry', listEntry(rows, record.sent))
     yield textEntry('placed', nameList([...send, ...touch]))
     if (changedFiles) yield text('changes', [])
+    if (switchesBranch) yield text('switch', [])
     if (facts.isWatched && changedFiles) yield text('inodes', [...send, ...remove].flatMap(inodeLink))
     if (save) yield textEntry('save', nameList(save.paths))
     if (targets.length > 0) {

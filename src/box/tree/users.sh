@@ -98,9 +98,11 @@ print_users() {
   [ ! -s "$_lh_job/status" ] && _lh_alive || return 0
   [ -f "$_lh_job/checkout" ] || echo "${latest:-$checkout}" > "$_lh_job/checkout"
   read -r owner < "$_lh_job/checkout" || return 0
-  [ "$owner" != "$checkout" ] || { echo own detached; return; }
-  detached=yes
-  echo detached
+  detached=other
+  [ "$owner" = "$checkout" ] || { echo detached; return; }
+  detached=own
+  read -r _ program job < "$_lh_job/about"
+  printf '%s\n' "own detached ${job:-$program} $_lh_job/began"
 } 2> /dev/null
 
 # After its turn, a session only reads, renews its run and reports on the others. A release also tells the wrapper that the client

@@ -8,6 +8,7 @@ import type { Install } from '../../model/repo/defaults.ts'
 import { hasUnannounced } from '../../model/repo/watch.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
+import { matchesInstallFiles } from '../install.ts'
 import { someOf } from '../transfer/report.ts'
 import type { Watchable } from '../tree/index.ts'
 import { type FolderEvents, watchFolders } from './folders.ts'
@@ -79,8 +80,7 @@ const openHints = (signal: AbortSignal): { add(path: string): void; peek(): stri
 }
 
 const warnIfRestartIsNeeded = ({ reporter }: BoxContext, install: Install | undefined, sent: readonly string[]): void => {
-  const patterns = install?.files.map((file) => posix.normalize(file)) ?? []
-  const changed = sent.filter((path) => patterns.some((pattern) => path === pattern || posix.matchesGlob(path, pattern)))
+  const changed = sent.filter((path) => matchesInstallFiles(install?.files ?? [], path))
   if (changed.length > 0) reporter.warn(`${someOf(changed)} changed. Restart this run to update the dependencies`)
   const settings = sent.find((path) => /^\.leasehold\.ya?ml$/.test(path))
   if (settings !== undefined) reporter.warn(`${settings} changed. Restart this run to apply it`)

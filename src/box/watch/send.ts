@@ -95,6 +95,7 @@ export const openSender = (context: BoxContext, connection: Connection, options:
   const records = cacheRecord(pairing.record)
   const named = new Set<string>()
   let unsteadyTries = new Map<string, number>()
+  let blocked = new Set<string>()
   let lastBranch = options.record.head?.branch
   // A session takes no turn until it is introduced, so the next one can wait ready.
   let spare: SyncSession | undefined = startSession(connection.shell(signal))
@@ -133,6 +134,7 @@ export const openSender = (context: BoxContext, connection: Connection, options:
     (unsteadyTries.get(path) ?? 0) < mostUnsteadyTries && isBeingWritten(tree, path)
   const partialSync = (tree: WorkTree, paths: string[]): PartialSync => ({
     paths,
+    blocked,
     takeSession() {
       const session = spare
       spare = undefined
@@ -150,7 +152,7 @@ export const openSender = (context: BoxContext, connection: Connection, options:
       if (paths.some((path) => mustWait(tree, path))) throw new UnsteadyRead()
     },
   })
-  /** Sends the paths that are not being written. @returns those paths */
+  /** Sends the paths that are not being written. @returns those paths, including the ones that a running command blocks */
   const sendSteady = async (read: WorkTree, changed: string[]): Promise<Set<string>> => {
     const steady = new Set(changed.filter((path) => !mustWait(read, path)))
     if (steady.size === 0) return steady
@@ -158,7 +160,9 @@ export const openSender = (context: BoxContext, connection: Connection, options:
     const partial = partialSync(tree, [...steady])
     try {
       const synced = await syncTree(connection.shell(signal), () => Promise.resolve(tree), { ...pairing, partial })
+      const spared = new Set(synced.record.spared)
       for (const text of synced.warnings) pairing.warn(text)
+      blocked = new Set([...blocked, ...steady].filter((path) => spared.has(path)))
       return steady
     } catch (error) {
       if (error instanceof UnsteadyRead) return await sendSteady(tree, [...steady])
@@ -175,7 +179,7 @@ export const openSender = (context: BoxContext, connection: Connection, options:
     const sent = await sendSteady(tree, paths)
     const postponed = paths.filter((path) => !sent.has(path))
     unsteadyTries = new Map(postponed.map((path) => [path, (unsteadyTries.get(path) ?? 0) + 1]))
-    return { kind: 'sent', paths: [...sent], postponed }
+    return { kind: 'sent', paths: [...sent].filter((path) => !blocked.has(path)), postponed }
   }
   return {
     send: (hints) => send(hints).catch((error: unknown) => (error instanceof Cancelled ? error.outcome : Promise.reject(error))),

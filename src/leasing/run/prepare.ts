@@ -46,7 +46,7 @@ export const prepareTree = (handle: LeaseHandle, connection: Connection, options
 export const prepare = async (
   handle: LeaseHandle,
   connection: Connection,
-  options: PrepareOptions & Partial<Pick<RunOptions, 'stdio' | 'watch'>>,
+  options: PrepareOptions & Partial<Pick<RunOptions, 'stdio' | 'watch'>> & { ifRunning?: 'fail' | 'replace' },
 ): Promise<Prepared> => {
   const { sync, install, stdio, signal } = options
   const variables = { ...gitVariables(connection, sync?.git === true), ...options.variables }
@@ -70,6 +70,7 @@ export const prepare = async (
       withoutClient: endsWithClient ? 'end' : 'continue',
       client: stdio === undefined ? undefined : hex(8),
       watches: options.watch !== undefined,
+      replacesDetached: options.ifRunning === 'replace',
     }
     const hintsAtEnvFile = isWorkTreeBox && !options.hasEnvFile
     const tree = await prepareTree(handle, connection, { sync, install, variables, run, hintsAtEnvFile, turn: 'first', signal })

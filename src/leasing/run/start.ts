@@ -3,10 +3,13 @@ import { posix } from 'node:path'
 import { type Command, type CommandOptions, startCommand } from '../../box/command.ts'
 import type { Connection } from '../../box/connection.ts'
 import { raiseIdleTimeout } from '../../box/idle-timeout.ts'
+import { programName } from '../../box/lease/record-run.ts'
 import { fileTimeNow } from '../../box/transfer/stale.ts'
+import { callersCheckout } from '../../box/tree/pairing.ts'
 import type { Returned } from '../../box/tree/return-files.ts'
 import { notePlainCommand } from '../../box/tree/running.ts'
 import { unsavedOf } from '../../box/unsaved.ts'
+import type { DownloadingRun } from '../../model/repo/unsaved.ts'
 import type { OpenEntry } from '../../store/unsaved.ts'
 import type { LeaseHandle } from '../handle.ts'
 import { isCi } from '../settings/load.ts'
@@ -38,7 +41,7 @@ export interface Started extends Ready {
   close(): void
 }
 
-type StartOptions = Pick<RunOptions, 'download' | 'renewal'> & Omit<CommandOptions, 'variables' | 'subfolder' | 'processFile'>
+type StartOptions = Pick<RunOptions, 'download' | 'renewal' | 'job'> & Omit<CommandOptions, 'variables' | 'subfolder' | 'processFile'>
 
 export const below = (subfolder: string, paths: readonly string[]): string[] => paths.map((path) => posix.join(subfolder, path))
 
@@ -48,6 +51,13 @@ const outlastPauses = async (handle: LeaseHandle, { renewal }: StartOptions): Pr
   if (holder.direct || isCi(holder.environment) || renewal?.idleTimeoutSeconds !== undefined) return
   handle.lease = await raiseIdleTimeout(holder, handle.lease)
 }
+
+const downloadingRun = ({ holder }: LeaseHandle, { tree }: Ready, { job, words }: StartOptions): DownloadingRun => ({
+  checkout: callersCheckout(holder),
+  name: job ?? programName(words),
+  client: tree?.client,
+  processFile: tree?.processFile,
+})
 
 /** Takes over the prepared tree, also if it throws. @param signal aborts this step; `options.signal` terminates the command */
 export const start = async (
@@ -61,11 +71,13 @@ export const start = async (
   const { subfolder, tree } = prepared
   const returning = tree?.returning
   const wanted = options.download?.paths ?? []
+  // Other syncs wait for a run with --sync-back instead of leaving its files.
+  const run = options.download && !returning ? downloadingRun(handle, prepared, options) : undefined
   const held: { edits?: OpenEntry; download?: OpenEntry; unlock?: (() => void) | undefined } = {}
   const recordLeftovers = ({ edits, downloads, absent = [] }: Leftovers): void => {
     held.edits?.close(returning && edits !== 'saved' ? { ...returning.entry, state: edits } : null)
     const paths = below(subfolder, downloads)
-    held.download?.close(paths.length > 0 ? { kind: 'download', paths, absent: below(subfolder, absent) } : null)
+    held.download?.close(paths.length > 0 ? { kind: 'download', paths, absent: below(subfolder, absent), run } : null)
   }
   const close = (): void => {
     recordLeftovers({ edits: 'unfinished', downloads: wanted })
@@ -76,7 +88,7 @@ export const start = async (
   try {
     const since = handle.origin === 'reused' && options.download ? await fileTimeNow(connection.shell(signal)) : null
     handle.checkTimeout(options.timeoutMs)
-    if (options.download) held.download = await unsavedOf(holder, lease).open({ kind: 'download', paths: below(subfolder, wanted) })
+    if (options.download) held.download = await unsavedOf(holder, lease).open({ kind: 'download', paths: below(subfolder, wanted), run })
     if (returning) {
       held.edits = await unsavedOf(holder, lease).open(returning.entry)
       await outlastPauses(handle, options)

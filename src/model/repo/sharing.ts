@@ -5,13 +5,16 @@ export interface SyncEvent {
   /** A random id, because CI runners can have the same host name and path. */
   checkout: string
   changedFiles: boolean
+  /** It changed files to those of another branch. */
+  switchedBranch?: boolean
 }
 
 const mostEvents = 20
 
-/** A box's history keeps each checkout's latest sync, and its latest that changed files. The newest is last. */
+/** A box's history keeps each checkout's latest sync, its latest that changed files, and its latest switch of branch. The newest is last. */
 export const withEvent = (history: readonly SyncEvent[], event: SyncEvent): SyncEvent[] => {
-  const others = history.filter(({ checkout, changedFiles }) => checkout !== event.checkout || changedFiles !== event.changedFiles)
+  const kindOf = ({ checkout, changedFiles, switchedBranch = false }: SyncEvent): string => `${checkout} ${changedFiles} ${switchedBranch}`
+  const others = history.filter((one) => kindOf(one) !== kindOf(event))
   return [...others, event].slice(-mostEvents)
 }
 
@@ -31,6 +34,11 @@ export const wereReplacedSince = (...known: Parameters<typeof othersSince>): boo
   const others = othersSince(...known)
   return others === 'unknown' ? null : others === 'replaced'
 }
+
+/** Like `wereReplacedSince`, but another branch of the same checkout counts too. */
+export const hasOtherCodeSince: typeof wereReplacedSince = (known, history) =>
+  history.some(({ id, switchedBranch }) => switchedBranch && !known.history.some((one) => one.id === id)) ||
+  wereReplacedSince(known, history)
 
 /**
  * Whose edits the box has, for `--sync-back`.

@@ -32,10 +32,20 @@ export interface UnsavedEdits {
   base?: unknown
 }
 
+/** The run whose command produces a download. Versions up to 0.6 did not record it. */
+export interface DownloadingRun {
+  checkout: string
+  /** Its job or program. */
+  name: string
+  /** After a sync: the id of its client, and the file in the box that its command writes as it begins. */
+  client: string | undefined
+  processFile: string | undefined
+}
+
 export type Unsaved =
   | UnsavedEdits
   /** Paths or patterns, relative to the box's working folder. `absent`: those of them that the box did not have. */
-  | { kind: 'download'; paths: string[]; absent?: string[] }
+  | { kind: 'download'; paths: string[]; absent?: string[]; run?: DownloadingRun | undefined }
   /** The command's outcome is unknown, so any file may be a result. */
   | { kind: 'unknown' }
 

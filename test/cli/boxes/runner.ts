@@ -1,8 +1,11 @@
 /** Runs of a checkout in a reused box that is a folder of this machine. Only the lease is a stand-in. */
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
+import { onTestFinished } from 'vitest'
+import { readDetached } from '../../../src/box/detached/index.ts'
 import { createLink } from '../../../src/box/link.ts'
-import { runInBox, syncBackOnly } from '../../../src/leasing/run/index.ts'
+import { detachInBox, runInBox, syncBackOnly } from '../../../src/leasing/run/index.ts'
 import { hex } from '../../../src/lib/ids.ts'
 import { filesOf } from '../../../src/library/files.ts'
 import { markedCommands } from '../../../src/lib/remote/marked.ts'
@@ -59,7 +62,12 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
   }
   const enter = async (work, { sync, ...options }) => {
     const { handle, lines } = connect(options)
-    const result = await work(handle, { words: [], signal: new AbortController().signal, sync: { git: false, ...sync }, ...options })
+    const result = await work(handle, {
+      words: [],
+      signal: new AbortController().signal,
+      sync: sync === null ? undefined : { git: false, ...sync },
+      ...options,
+    })
     return { ...result, said: [...lines, result.why ?? result.syncedBack?.why ?? ''].join('\n') }
   }
   /** The command stays after its script until `during` has ended, whose result is merged into the command's. */
@@ -84,6 +92,16 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
     }
     return enter(runInBox, { ...options, words: ['sh', '-ec', script], stdio, supervise })
   }
+  /** @returns also `read`, which waits for the command's end for up to so many seconds */
+  const detach = async (script, options = {}) => {
+    onTestFinished(() => rmSync(`/tmp/.leasehold-${lease.id}`, { recursive: true, force: true }))
+    const { said } = await enter(detachInBox, { ifRunning: 'fail', ...options, words: ['sh', '-ec', script] })
+    const read = (waitSeconds) => {
+      const { use } = connect({})
+      return readDetached(use.connection, { signal: new AbortController().signal, waitSeconds }).finally(use.end)
+    }
+    return { said, read }
+  }
   /** The file methods of a `Box`. */
   const library = () => {
     const { handle, use, lines } = connect({})
@@ -94,6 +112,7 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
   return {
     run,
     leave,
+    detach,
     library,
     back: (script, options = {}) => run(script, { ...options, sync: { back: true, ...options.sync } }),
     fetch: (options = {}) => enter(syncBackOnly, options),

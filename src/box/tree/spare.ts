@@ -1,0 +1,75 @@
+/** Takes the files that a running command may be producing out of a sync. */
+import { decideProduced, type ProducedAction, type Producer, stepsWithout } from '../../model/repo/producing.ts'
+import type { Signature } from '../../model/repo/sync.ts'
+import { hashOf } from '../transfer/archive.ts'
+import { someOf } from '../transfer/report.ts'
+import { sourceOf, type WorkTree } from '../transfer/work-tree.ts'
+import { hashPossibleEquals } from './box-edits.ts'
+import { localHash } from './changes.ts'
+import type { Steps } from './plan.ts'
+import { findProduced } from './producers.ts'
+import type { Turn } from './turn.ts'
+
+export interface Spared {
+  steps: Steps
+  /** What the box has at the paths that the sync leaves different from the checkout. */
+  files: Map<string, Signature | null>
+  warnings: string[]
+}
+
+const namesOf = (producers: readonly Producer[]): string => {
+  const names = producers.map(({ kind, name }) => (kind === 'detached' ? `the detached command ${name}` : `${name} with --download`))
+  return [...new Set(names)].join(' or ')
+}
+
+const adviceFor = (producers: readonly Producer[], slug: string): string => {
+  const isDetached = producers.some(({ kind }) => kind === 'detached')
+  return `wait for that command to end, or ${isDetached ? `stop it with "leasehold kill ${slug}"` : 'interrupt it'}`
+}
+
+/** Also records each accepted file as sent. */
+const classify = async (
+  { session, record }: Turn,
+  tree: WorkTree,
+  files: [string, Signature | null][],
+): Promise<Record<ProducedAction, string[]>> => {
+  const existing = files.filter((entry): entry is [string, Signature] => entry[1] !== null)
+  const hashes = await hashPossibleEquals(session, tree, record, existing)
+  const paths: Record<ProducedAction, string[]> = { accept: [], sync: [], leave: [], conflict: [] }
+  for (const [path, signature] of files) {
+    const file = tree.files.get(path)
+    const local = file ? hashOf(sourceOf(tree, path)) : null
+    const box = signature === null ? null : (hashes.get(path) ?? '')
+    const place = !file && localHash(tree.root, path) ? 'ignored' : 'tree'
+    const action = decideProduced({ sent: record.sent.get(path)?.hash ?? null, box, local }, place)
+    paths[action].push(path)
+    if (action === 'accept') record.sent.set(path, { version: '', hash: local ?? '', signature, modifiedMs: file?.modifiedMs })
+  }
+  return paths
+}
+
+/** @throws if the checkout has changed such a file too, except in a watch; the turn has then ended */
+export const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): Promise<Spared> => {
+  const { session, record, pairing } = turn
+  const inBox = (path: string): Signature | null => steps.replaced.get(path) ?? null
+  const changed = [...steps.send, ...steps.remove].filter((path) => inBox(path) !== (record.sent.get(path)?.signature ?? null))
+  const produced = await findProduced(turn, changed)
+  if (produced.size === 0) return { steps, files: new Map(), warnings: [] }
+  const withSignatures = (paths: string[]): [string, Signature | null][] => paths.map((path) => [path, inBox(path)])
+  const { accept, leave, conflict } = await classify(turn, tree, withSignatures([...produced.keys()]))
+  const describe = (paths: string[], where: string): string => {
+    const producers = paths.flatMap((path) => produced.get(path) ?? [])
+    const names = someOf(paths.map((path) => (inBox(path) === null ? `${path} (deleted)` : path)))
+    return `${names}, which changed ${where} while ${namesOf(producers)} was running. To send your version, ${adviceFor(producers, pairing.slug)}`
+  }
+  const onBothSides = describe(conflict, 'here, and also in the box')
+  if (conflict.length > 0 && !pairing.partial) {
+    await session.endTurn('leave')
+    throw new Error(`cannot replace ${onBothSides}. Nothing was changed`)
+  }
+  const isUnreported = (path: string): boolean => !pairing.partial?.blocked.has(path)
+  const warnings = leave.some(isUnreported) ? [`the sync did not replace ${describe(leave, 'in the box')}`] : []
+  if (conflict.some(isUnreported)) warnings.push(`--watch skipped ${onBothSides}`)
+  const rest = stepsWithout(steps, new Set([...accept, ...leave, ...conflict]))
+  return { steps: { ...rest, verified: [...steps.verified, ...accept] }, files: new Map(withSignatures([...leave, ...conflict])), warnings }
+}

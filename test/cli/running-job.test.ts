@@ -1,0 +1,156 @@
+/** Syncs beside a job that is writing a tracked file. A folder of this machine is the box. */
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { scratchFolder } from '../support/git.ts'
+import { until } from '../support/until.ts'
+import { filesIn, sh } from './boxes/checkout.ts'
+import { startJob } from './boxes/job.ts'
+import { localBox } from './boxes/local.ts'
+import { interrupted, runnerAt, standInLease } from './boxes/runner.ts'
+
+let root, remove, there, runner
+const home = (script) => sh(join(root, 'home'), script)
+const inBox = (script) => sh(there, script)
+const start = (kind = 'detached', options = {}) => startJob(runner, { root, there }, kind, options)
+const expectWhole = async (job, wasWarned = false) => expect(await job.finish()).toEqual({ rows: job.rows, wasWarned })
+
+beforeEach(() => {
+  ;({ folder: root, remove } = scratchFolder())
+  there = join(root, 'there')
+  sh(root, 'git init -qb main home')
+  home(`echo old | tee a b lock results; git add .; git commit -qm one
+    git checkout -qb other; echo other > a; git commit -qam two; git checkout -q main`)
+  runner = runnerAt(join(root, 'home'), standInLease(), localBox(there, { PATH: process.env.PATH, HOME: root }))
+})
+afterEach(() => remove())
+
+describe.each([
+  ['detached', 'the detached command sh'],
+  ['download', 'sh with --download'],
+])('beside a %s job, a sync', (kind, name) => {
+  it('leaves and names its files until it has ended, and sends the others', async () => {
+    const job = await start(kind)
+    inBox('rm b')
+    home('echo new > a')
+    expect((await runner.run(':')).said).toContain(`did not replace b (deleted), results, which changed in the box while ${name} was`)
+    expect(inBox('cat a')).toBe('new\n')
+    await expectWhole(job)
+    await runner.run(':')
+    expect(inBox('cat b results')).toBe('old\nold\n')
+  })
+
+  it('changes nothing if its file was edited or deleted at home, but leaves one that is only excluded', async () => {
+    const job = await start(kind)
+    const before = filesIn(there)
+    for (const change of ['echo new | tee a results', 'rm results']) {
+      home(change)
+      await expect(runner.run(':')).rejects.toThrow(new RegExp(`cannot replace results, .* while ${name} was running`))
+      expect(filesIn(there)).toEqual(before)
+    }
+    home('git checkout -q results')
+    await runner.run(':', { sync: { excludes: ['results'] } })
+    await expectWhole(job)
+  })
+
+  it('replaces a file that is older than the job', async () => {
+    await runner.run('echo earlier > new; sleep 0.05')
+    const job = await start(kind)
+    home('echo home > new')
+    expect((await runner.run(':')).said).toContain('replaced edits that were made in the box: new.')
+    await expectWhole(job)
+  })
+
+  it('of another branch makes the job warn, even after a switch back', async () => {
+    const job = await start(kind)
+    for (const change of ['git checkout -q other', 'git checkout -q main', 'echo new > a']) {
+      home(change)
+      expect((await runner.run(':')).said).not.toContain('your code')
+    }
+    await expectWhole(job, true)
+  })
+
+  it('leaves the file of a job that did not sync', async () => {
+    await runner.run(':')
+    const job = await start(kind, { sync: null })
+    await runner.run(':')
+    await expectWhole(job)
+  })
+})
+
+it('restores a file beside an attached command without a download', async () => {
+  await runner.run('echo box > results', { during: () => runner.run(':') })
+  expect(inBox('cat results')).toBe('old\n')
+})
+
+it('leaves the file between the end of its command and the download', async () => {
+  const download = { paths: ['results'], to: join(root, 'saved'), isNewFolder: true }
+  const onStep = async (step, work) => {
+    if (step === 'download') await runner.run(':')
+    return work
+  }
+  await runner.run('echo box > results', { download, onStep })
+  expect(inBox('cat results')).toBe('box\n')
+})
+
+it("returns a job's file with no other run, and with a fetch only after its end", async () => {
+  const job = await start()
+  for (const origin of ['attached', 'reused'])
+    expect((await runner.back('echo more >> a', { origin })).said).toContain('did not return results (left for a running command)')
+  await runner.fetch()
+  expect(home('cat a results')).toBe('old\nmore\nmore\nold\n')
+  await expectWhole(job)
+  await runner.fetch()
+  expect(home('cat results')).toBe(job.rows)
+})
+
+it('keeps the open file if home has a copy of it, and sends an edit to a file that was only touched', async () => {
+  const job = await start()
+  inBox('touch a b')
+  home('cp ../there/results .; echo new > a')
+  expect((await runner.run(':')).said).toMatch(/^synced 1 file [^\n]*\n$/)
+  await expectWhole(job)
+})
+
+it("restores an install file, and does not take the job's file for the install's", async () => {
+  const install = { run: 'echo ran >> ../installs', files: ['lock'] }
+  const job = await start('detached', { install })
+  for (const _ of [1, 2]) {
+    inBox('echo box > lock')
+    await runner.run(':', { install })
+  }
+  expect(inBox('cat lock ../installs')).toBe('old\nran\nran\nran\n')
+  await expectWhole(job)
+})
+
+it('copies the edits of an unfinished --sync-back that it leaves', async () => {
+  const job = await start()
+  await runner.back('echo edit > a', { during: () => interrupted })
+  await runner.run(':')
+  expect([sh(runner.backups, 'cat */changed/a'), runner.unsaved()]).toEqual(['edit\n', []])
+  await expectWhole(job)
+})
+
+it('leaves nothing for the command that --replace stops', async () => {
+  await start()
+  home('echo new > results')
+  await (await runner.detach(':', { ifRunning: 'replace' })).read(60)
+  expect(inBox('cat results')).toBe('new\n')
+})
+
+it('skips the file in a watch with one warning, sends it after the job, and follows a branch without a warning', async () => {
+  const job = await start('download')
+  const has = (path, text) => until(() => inBox(`cat ${path}`) === `${text}\n`, `the box has ${text} in ${path}`)
+  const during = async () => {
+    home('echo new > results')
+    for (const text of ['one', 'two']) {
+      home(`echo ${text} > b`)
+      await has('b', text)
+    }
+    home('git checkout -q other')
+    await has('a', 'other')
+    await expectWhole(job, true)
+    await has('results', 'new')
+  }
+  const { said } = await runner.run(':', { watch: { tuning: { scanMs: 50 } }, during })
+  expect([said.match(/--watch skipped results/g).length, said.includes('your code')]).toEqual([1, false])
+})
