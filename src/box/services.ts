@@ -1,8 +1,9 @@
 /** The services beside a Docker box, as its commands need them. */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ApiError, messageOf } from '../client/errors.ts'
 import { leasePath } from '../client/leases.ts'
+import { makeFolder } from '../lib/make-folder.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import type { ServicesState } from '../providers/docker/enter.ts'
 import type { Connection } from './connection.ts'
@@ -27,7 +28,7 @@ export const ensureServices = async (
     const checked = existsSync(note) ? readFileSync(note, 'utf8') : ''
     const starting = (await docker()).startServices(access, { checked, onStart, signal })
     const startTimes = await reporter.during('services', starting, () => Object.keys(access.services).join(' and '))
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    makeFolder(folder, 0o700)
     writeFileSync(note, startTimes)
   } catch (error) {
     signal.throwIfAborted()

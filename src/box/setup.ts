@@ -1,8 +1,9 @@
 /** Waits for the result of a box's setup script. */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { messageOf } from '../client/errors.ts'
+import { makeFolder } from '../lib/make-folder.ts'
 import { collect } from '../lib/remote/marks.ts'
 import type { Open } from '../lib/remote/transport.ts'
 import { awaitSetup } from '../model/provision/setup.ts'
@@ -61,7 +62,7 @@ export const waitForSetup = async (wait: SetupWait): Promise<boolean> => {
   signal.throwIfAborted()
   const [, result, log = ''] = /^ended (\w+)\n(.*)/ms.exec(output) ?? []
   if (result === '0') {
-    mkdirSync(notes, { recursive: true, mode: 0o700 })
+    makeFolder(notes, 0o700)
     writeFileSync(note, startedAt)
     return waited
   }

@@ -1,10 +1,11 @@
 /** `leasehold init`. */
-import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { lstatSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Option, type Command } from 'commander'
 import { findIgnoredEnvFiles, ignoredEnvText } from '../box/tree/ignored-env.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
+import { makeFolder } from '../lib/make-folder.ts'
 import { missingIn, verdictLine, verdictOf } from '../model/repo/starter/notes.ts'
 import { keysFromFile } from '../model/settings/trust.ts'
 import { printable } from './output/text.ts'
@@ -56,7 +57,7 @@ const packaged = (path: string): string => readFileSync(packageFile(path), 'utf8
 /** Replaces a link instead of writing through it, because the folder may be someone else's repository. */
 const install = (content: string, file: string): void => {
   try {
-    mkdirSync(dirname(file), { recursive: true })
+    makeFolder(dirname(file))
     rmSync(file, { force: true })
     writeFileSync(file, content, { flag: 'wx' })
   } catch (error) {

@@ -1,5 +1,5 @@
 /** One box for each work tree: turns the reuse name `.` into a name of this checkout, branch and request. */
-import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, linkSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { invalidInput } from '../box/errors.ts'
 import { isGone } from '../box/lease/get.ts'
@@ -8,6 +8,7 @@ import type { LeaseRequest } from '../client/create.ts'
 import { ApiError } from '../client/errors.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { hex } from '../lib/ids.ts'
+import { makeFolder } from '../lib/make-folder.ts'
 import {
   changedOptions,
   differingAspects,
@@ -28,7 +29,7 @@ const computerId = (data: string): string => {
   const file = join(data, 'work-tree-key')
   if (existsSync(file)) return readFileSync(file, 'utf8')
   const draft = `${file}.${hex(4)}`
-  mkdirSync(data, { recursive: true, mode: 0o700 })
+  makeFolder(data, 0o700)
   writeFileSync(draft, hex(16), { mode: 0o600, flush: true })
   try {
     linkSync(draft, file)

@@ -2,9 +2,10 @@
  * The cross-process lock of one claim: `claim-locks/<lease>.json.lock`. Node has no `flock`, so the lock is a write transaction on an empty
  * SQLite file. The kernel releases it when its holder dies, so it cannot go stale or be confused by a reused pid.
  */
-import { closeSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs'
+import { closeSync, openSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { makeFolder } from '../lib/make-folder.ts'
 
 export class ClaimLockTimeout extends Error {
   readonly code = 'claim_locked'
@@ -61,7 +62,7 @@ export const isFileLocked = async (file: string): Promise<boolean> => {
  * The work has no time limit, and may include provider calls.
  */
 export const withClaimLock = async <T>(file: string, work: (lock: FileLock) => Promise<T> | T, timeoutMs = 10_000): Promise<T> => {
-  mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
+  makeFolder(dirname(file), 0o700)
   const deadline = performance.now() + timeoutMs
   let release = await tryFileLock(file)
   while (release === null) {

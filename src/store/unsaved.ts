@@ -2,9 +2,10 @@
  * The record of a box's unsaved results: a file for each, in `unsaved/` among the lease's private files. A run adds its entries before its
  * command starts, so they outlive a killed client, and locks them while it lives.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { hex } from '../lib/ids.ts'
+import { makeFolder } from '../lib/make-folder.ts'
 import type { Unsaved, UnsavedResult } from '../model/repo/unsaved.ts'
 import { isFileLocked, tryFileLock } from './claim-lock.ts'
 import { replaceFile } from './replace-file.ts'
@@ -94,7 +95,7 @@ export const unsavedRecord = (leaseFolder: string, now: () => number = Date.now)
     },
     async open(result) {
       const file = newFile()
-      mkdirSync(folder, { recursive: true, mode: 0o700 })
+      makeFolder(folder, 0o700)
       const unlock = await tryFileLock(`${file}.lock`)
       replaceFile(file, JSON.stringify({ ...result, at: now() }))
       let isOpen = true

@@ -2,11 +2,12 @@
  * The two directions of `cp`. As with `cp -R`, a source goes into a destination that is a folder, and otherwise takes its name. An existing
  * file or folder keeps its mode.
  */
-import { chmodSync, constants, existsSync, lstatSync, mkdirSync, readdirSync, realpathSync, renameSync, statSync } from 'node:fs'
+import { chmodSync, constants, existsSync, lstatSync, readdirSync, realpathSync, renameSync, statSync } from 'node:fs'
 import { basename, dirname, join, posix } from 'node:path'
 import { pipeline, Readable } from 'node:stream'
 import { counted } from '../../lib/counted.ts'
 import { hex } from '../../lib/ids.ts'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { BoxError } from '../errors.ts'
 import { runScript, type Shell } from '../script.ts'
 import { protectDestination, type Protection } from '../tree/protect.ts'
@@ -179,7 +180,7 @@ export const copyOut = async ({ box, sharesFiles, intoFolder, protection }: Copy
   }
   const real = isPattern || name === '.' ? target : throughLink(target)
   if (goesInside && real === target) return fetchInto(destination)
-  mkdirSync(dirname(real), { recursive: true })
+  makeFolder(dirname(real))
   return withStage(dirname(real), async (stage) => {
     const copied = await fetchInto(stage)
     const path = basename(real)

@@ -1,8 +1,9 @@
 /** `--download`: copies paths out of a box. The box is not trusted: only regular files and folders below the requested paths are written. */
-import { existsSync, mkdirSync, readdirSync, realpathSync, rmdirSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, realpathSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import type { EntryData } from 'tar'
 import { counted } from '../../lib/counted.ts'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { isCovered } from '../../model/repo/sync.ts'
 import { checkDestination, confinedAdvice, isInGitFolder, isInWorkTree, type Confinement } from './confine.ts'
 import { findOnBox, type Found, packOnBox } from './download-steps.ts'
@@ -151,7 +152,7 @@ export const download = async (
   if (confinement) checkDestination(folder, confinement)
   const isOutside = (path: string): boolean =>
     sharesFiles && confinement?.reads === 'work-tree' && !isInWorkTree(join(home, path), confinement)
-  mkdirSync(folder, { recursive: true })
+  makeFolder(folder)
   for (const { path } of requested) saved.checkName(path)
   // Extracting a file onto itself would corrupt it.
   const inPlace = new Set(requested.map(({ path }) => path).filter((path) => sharesFiles && isSame(join(home, path), join(folder, path))))

@@ -1,7 +1,8 @@
 /** Copies local content that git cannot restore, before a file from a box replaces it. */
 import { createHash } from 'node:crypto'
-import { cpSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs'
+import { cpSync, lstatSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { makeFolder } from '../../lib/make-folder.ts'
 import type { Environment } from '../context.ts'
 import { gitIn } from '../transfer/git.ts'
 import { someOf } from '../transfer/report.ts'
@@ -37,7 +38,7 @@ export const notInIndex = async ({ root, environment }: Checkout, paths: readonl
 
 /** It is outside the checkout, where no test runner finds it. Each new folder deletes those older than a week. */
 export const newBackupFolder = (backups: string): string => {
-  mkdirSync(backups, { recursive: true, mode: 0o700 })
+  makeFolder(backups, 0o700)
   const day = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
   for (const name of readdirSync(backups))
     if (/^\d{4}-\d\d-\d\d-\w{6}$/.test(name) && name < day(Date.now() - weekMs))

@@ -4,10 +4,11 @@
  * The file's first line is a whole record as JSON. A large record is not rewritten for a small change: each further line has the rows
  * that were removed or changed, and all other fields.
  */
-import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
+import { makeFolder } from '../../lib/make-folder.ts'
 import type { Head, Replacement, Unlisted } from '../../model/repo/return-check.ts'
 import type { SyncEvent } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
@@ -176,7 +177,7 @@ const pollMs = 25
 
 /** Runs `work` under a kernel lock, which a killed process releases. */
 export const withLock = async <T>(file: string, signal: AbortSignal, onWait: () => void, work: () => Promise<T>): Promise<T> => {
-  mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
+  makeFolder(dirname(file), 0o700)
   let unlock = await tryFileLock(`${file}.lock`)
   if (unlock === null) onWait()
   while (unlock === null) {

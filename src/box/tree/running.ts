@@ -1,7 +1,8 @@
 /** Which other commands use a box's tree, for the warnings of `--sync-back` and the record of unsaved results. */
-import { mkdirSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { shellScript } from '../../lib/shell-script.ts'
 import { hasLiveRun, lockRun } from '../../store/run-locks.ts'
 import type { Connection } from '../connection.ts'
@@ -14,7 +15,7 @@ export const commandsIn = ({ claims }: BoxContext, leaseID: string): string => j
 
 const commandsFolder = (context: BoxContext, leaseID: string): string => {
   const folder = commandsIn(context, leaseID)
-  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  makeFolder(folder, 0o700)
   return folder
 }
 

@@ -1,5 +1,5 @@
 /** The coordinator: wires store, provider, engine and API, and takes them down again. Everything heavy is loaded here and nowhere else in the CLI. */
-import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 import type { AddressInfo } from 'node:net'
@@ -7,6 +7,7 @@ import { createApi } from '../../api/index.ts'
 import { createEngine } from '../../engine/engine.ts'
 import { installationOf } from '../../engine/installation/index.ts'
 import { openOutbox } from '../../engine/notify/outbox.ts'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { withTeardown, type AtEnd } from '../../lib/teardown.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
 import { isDirectClaim } from '../../model/direct/claim-file.ts'
@@ -118,7 +119,7 @@ const serveOnce = async (
   const receivers = await openReceivers(settings, process.env)
   const oidc = readOidc(settings, process.env)
   const data = settings.data.value
-  mkdirSync(data, { recursive: true, mode: 0o700 })
+  makeFolder(data, 0o700)
   chmodSync(data, 0o700)
   const isSqlite = settings.databaseUrl.value === null
   if (isSqlite) atEnd(await lockFolder(data))

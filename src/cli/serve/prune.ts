@@ -1,10 +1,11 @@
 /** Applications beside the pipelines: made from the settings here, with what the process needs of its machine. */
-import { mkdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join, resolve as resolvePath } from 'node:path'
 import type { EngineContext } from '../../engine/context.ts'
 import { steadyNow } from '../../lib/clock.ts'
 import { createEngineClient } from '../../lib/docker/client.ts'
 import { loginsFrom } from '../../lib/docker/logins.ts'
+import { makeFolder } from '../../lib/make-folder.ts'
 import type { Prune } from '../../prune/loop/index.ts'
 import { appSetIntervalMs, PruneSettingsError, type PruneSettings } from '../../prune/loop/options.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
@@ -32,12 +33,12 @@ const mostCaches = 64
 /** Locks the first free git cache folder in the data folder, and reuses its contents. */
 const lockCache = async (data: string): Promise<{ cache: string; unlock: () => void }> => {
   const folder = join(data, 'git')
-  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  makeFolder(folder, 0o700)
   for (let number = 0; number < mostCaches; number++) {
     const unlock = await tryFileLock(join(folder, `${number}.lock`))
     if (unlock === null) continue
     const cache = join(folder, String(number))
-    mkdirSync(cache, { recursive: true, mode: 0o700 })
+    makeFolder(cache, 0o700)
     return { cache, unlock }
   }
   throw new CliError(`${mostCaches} processes already use ${folder}: choose another data folder with --data`, exitCodes.failure)

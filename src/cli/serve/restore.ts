@@ -1,5 +1,5 @@
 /** Stages a backup in the data folder. Whoever holds the folder's lock swaps it in: this command, or the running coordinator. */
-import { chownSync, existsSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { listFleets, scaleFleet } from '../../engine/admin/backends/fleets.ts'
@@ -9,6 +9,7 @@ import { silentLog } from '../../engine/context.ts'
 import { createEngine } from '../../engine/engine.ts'
 import { installationOf } from '../../engine/installation/index.ts'
 import { systemActor } from '../../engine/record.ts'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
 import { databaseFile, replacedFolder, snapshot, stagedFile, swapInStaged, type Snapshot } from '../../store/sqlite/backup.ts'
 import { openSqliteStore } from '../../store/sqlite/index.ts'
@@ -72,7 +73,7 @@ export const restore = async (cli: Cli, flags: Flags, backup: string, data: stri
   const replaces = current !== undefined
   if (current?.ino === source.ino && current.dev === source.dev) throw usageError(`${backup} is the database itself: name a backup of it`)
   if (replaces && flags['fork']) throw usageError(`--fork needs a new data folder, and ${data} has a database: name another with --data`)
-  mkdirSync(data, { recursive: true, mode: 0o700 })
+  makeFolder(data, 0o700)
   const [lockFile, tokenFile, checked] = [join(data, 'serve.lock'), join(data, 'admin.token'), `${stagedFile(data)}.checked`]
   const release = await tryFileLock(lockFile)
   try {

@@ -2,9 +2,9 @@
  * Queues whole creates and removals for each Docker Engine. An Engine that gets all of them at once answers none in time. The two have
  * separate queues, and other calls, such as heartbeats, never wait here.
  */
-import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { createSlots, type Slots } from '../../lib/slots.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
@@ -24,7 +24,7 @@ export type EngineQueue = (work: 'create' | 'remove', scope: string, signal: Abo
 
 /** The slots of all commands with this data folder are kernel locks, which a killed command frees. */
 const takeSharedSlot = async (folder: string, name: string, signal: AbortSignal): Promise<Turn> => {
-  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  makeFolder(folder, 0o700)
   const deadline = performance.now() + longestWaitMs
   for (let hasWaited = false; performance.now() < deadline; hasWaited = true) {
     for (let slot = 0; slot < engineSlots; slot += 1) {

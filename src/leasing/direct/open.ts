@@ -1,5 +1,4 @@
 /** Opens direct mode, which has its own database and installation in `<data>/direct`. It is loaded only when there is no coordinator. */
-import { mkdirSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { silentLog } from '../../engine/context.ts'
@@ -16,6 +15,7 @@ import { createEngine } from '../../engine/engine.ts'
 import { installationOf } from '../../engine/installation/index.ts'
 import { guardScript } from '../../guard/script.ts'
 import { repositoryRoot } from '../../lib/git-root.ts'
+import { makeFolder } from '../../lib/make-folder.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { warningOf } from '../../model/lease/limit-gaps.ts'
@@ -43,7 +43,7 @@ const userName = (): string => {
 
 const openDatabase = async (folder: string, origin: string) => {
   try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    makeFolder(folder, 0o700)
     return await openSqliteStore(join(folder, 'leasehold.db'))
   } catch (error) {
     throw new ClientError(`failed to open the database in ${folder} (data folder from ${origin}): ${messageOf(error)}`, null, false)

@@ -2,12 +2,13 @@
  * A connection to an Engine through `ssh … docker system dial-stdio`, as the Docker command makes for `ssh://` addresses. All are sessions
  * of one login, with the user's own keys, agent, known hosts and configuration.
  */
-import { existsSync, lstatSync, mkdirSync, mkdtempSync } from 'node:fs'
+import { existsSync, lstatSync, mkdtempSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Duplex } from 'node:stream'
 import { callbackify } from 'node:util'
+import { makeFolder } from '../make-folder.ts'
 import { socketName, type SshCall, sshLogin, sshSession } from '../remote/shared-ssh.ts'
 import { quote } from '../shell-variables.ts'
 import type { EngineAddress } from './address.ts'
@@ -35,7 +36,7 @@ let spareFolder: string | undefined
 /** Whoever can write to this folder could pose as the Engine. */
 const socketFolder = (): string => {
   const folder = join(tmpdir(), `leasehold-ssh-${process.getuid?.()}`)
-  if (!lstatSync(folder, { throwIfNoEntry: false })) mkdirSync(folder, { recursive: true, mode: 0o700 })
+  if (!lstatSync(folder, { throwIfNoEntry: false })) makeFolder(folder, 0o700)
   const found = lstatSync(folder)
   if (found.isDirectory() && found.uid === process.getuid?.() && (found.mode & 0o077) === 0) return folder
   spareFolder ??= mkdtempSync(`${folder}-`)

@@ -1,6 +1,7 @@
 /** Daytona's SSH gateway, through the system's OpenSSH client. The token is the user name. */
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
+import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { collect } from '../../lib/remote/marks.ts'
 import { closeShared, isShared, socketName, type SshCall, sshLogin, sshSession } from '../../lib/remote/shared-ssh.ts'
 import type { Channel, LoginProblem, TransportOptions } from '../../lib/remote/transport.ts'
@@ -31,7 +32,7 @@ const gatewayCall = ({ target, token }: ExecAccess, { env, privateFolder: folder
   const keys = hostKeys.split(',')
   if (![host, port, token].every((word) => /^\w[\w.-]*$/.test(word)) || !keys.every((key) => hostKeyFormat[0].test(key)))
     throw new Error("the address or the host key of Daytona's SSH gateway is malformed")
-  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  makeFolder(folder, 0o700)
   const write = (name: string, text: string): void => {
     writeFileSync(join(folder, `${name}.${process.pid}`), text, { mode: 0o600 })
     renameSync(join(folder, `${name}.${process.pid}`), join(folder, name))

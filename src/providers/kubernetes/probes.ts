@@ -1,6 +1,7 @@
 /** Harmless commands that show whether a pod accepts exec, and whether it ran out of memory. */
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { errorText } from '../../lib/redact.ts'
 import { collect, shellWords } from '../../lib/remote/marks.ts'
 import type { LoginProblem, TransportOptions } from '../../lib/remote/transport.ts'
@@ -28,7 +29,7 @@ export const logIn = async (access: ExecAccess, { privateFolder }: TransportOpti
     return { why: errorText(error), retry: isFailure(error, 'failed'), advice }
   }
   if (note === null) return null
-  mkdirSync(dirname(note), { recursive: true, mode: 0o700 })
+  makeFolder(dirname(note), 0o700)
   writeFileSync(note, '')
   return null
 }

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { type Namespaces, unsupportedHere } from './capability.ts'
@@ -64,7 +65,7 @@ const checkFolder = async (dataFolder: string): Promise<DoctorCheck> => {
   const name = 'process: folder'
   const probe = join(folder, `.doctor-${randomBytes(4).toString('hex')}`)
   try {
-    await mkdir(folder, { recursive: true, mode: 0o700 })
+    makeFolder(folder, 0o700)
     await writeFile(probe, '', { flag: 'wx', mode: 0o600 })
     await rm(probe)
     return ok(name, `${folder} is writable`)

@@ -8,6 +8,7 @@ import { chmod, lstat, mkdir, open, readFile, readdir, rename, rm, rmdir, writeF
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { processAlive, processStart } from '../../lib/host.ts'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { type InitFacts, parseInitFile } from './identity.ts'
 import { type BoxMode, errorCode } from './words.ts'
 
@@ -160,7 +161,7 @@ export const listBoxes = async (dataFolder: string, ref: string): Promise<string
 
 /** Creates a folder with mode 0700 to build a box in, named after the creating process. */
 export const makeScratch = async (dataFolder: string, ref: string, unique: string): Promise<string> => {
-  await mkdir(boxesFolder(dataFolder), { recursive: true, mode: 0o700 })
+  makeFolder(boxesFolder(dataFolder), 0o700)
   const scratch = join(boxesFolder(dataFolder), `.making-${ref}-${process.pid}-${processStart(process.pid)}-${unique}`)
   await mkdir(scratch, { mode: 0o700 })
   return scratch

@@ -1,8 +1,9 @@
 /** The machine id in the scope of process boxes. Many container images have none, so one is then kept in the data folder. */
 import { randomBytes } from 'node:crypto'
-import { linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { linkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { findMachineId } from '../../lib/host.ts'
+import { makeFolder } from '../../lib/make-folder.ts'
 
 const fileOf = (dataFolder: string): string => join(dataFolder, 'machine-id')
 
@@ -16,7 +17,7 @@ export const ensureMachineId = (dataFolder: string): string => {
   const file = fileOf(dataFolder)
   const id = randomBytes(16).toString('hex')
   const draft = `${file}.${id}`
-  mkdirSync(dataFolder, { recursive: true, mode: 0o700 })
+  makeFolder(dataFolder, 0o700)
   try {
     writeFileSync(draft, `${id}\n`, { mode: 0o600, flush: true })
     // Linking fails if the file exists, so concurrent processes agree on the first id.

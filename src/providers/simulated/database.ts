@@ -1,8 +1,9 @@
 /** The account: an SQLite file that several processes may use at once. Every call is one `begin immediate` transaction. */
 import { randomBytes } from 'node:crypto'
-import { closeSync, mkdirSync, openSync } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { rollBackIfOpen, waitWhenBusy } from '../../lib/sqlite.ts'
 
 const formatVersion = 2
@@ -55,7 +56,7 @@ export class Database {
   /** Creates the file if necessary. @throws if it cannot be opened, or is not a simulated account */
   constructor(path: string) {
     this.path = path
-    mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
+    makeFolder(dirname(path), 0o700)
     closeSync(openSync(path, 'a', 0o600))
     this.#handle = new DatabaseSync(path)
     try {

@@ -3,6 +3,7 @@ import { execFile, type ExecFileException } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { createCache } from './cache.ts'
 import { ChartError } from './error.ts'
 
@@ -54,7 +55,7 @@ export const createHelm = (options: HelmOptions): Helm => {
     const key = hash('sha256', JSON.stringify(files))
     const known = results.get(key)
     if (known !== undefined) return known
-    await mkdir(options.folder, { recursive: true })
+    makeFolder(options.folder)
     const folder = await mkdtemp(join(options.folder, 'leasehold-chart-'))
     try {
       await mkdir(join(folder, 'templates'))

@@ -1,6 +1,7 @@
 /** A source repository: fetched into a cache with depth 1, and read at exactly that commit. */
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { asSshUrl, repositoryProblem, revisionProblem } from '../../model/prune/source.ts'
 import type { FileTree } from '../file-tree.ts'
@@ -56,7 +57,7 @@ export const openRepository = (options: RepositoryOptions): Repository => {
 
   const create = async (format: string): Promise<GitOutcome> => {
     await rm(folder, { recursive: true, force: true })
-    await mkdir(folder, { recursive: true, mode: 0o700 })
+    makeFolder(folder, 0o700)
     return await local(['init', '--quiet', '--bare', '--template=', '--initial-branch=none', `--object-format=${format}`, folder])
   }
 

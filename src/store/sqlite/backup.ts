@@ -1,7 +1,8 @@
 /** Snapshots of a SQLite database, and the swap that puts a restored one in place. */
-import { closeSync, existsSync, mkdirSync, openSync, renameSync, rmSync, statSync } from 'node:fs'
+import { closeSync, existsSync, openSync, renameSync, rmSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
+import { makeFolder } from '../../lib/make-folder.ts'
 import { waitWhenBusy } from '../../lib/sqlite.ts'
 import { syncPath } from '../../lib/sync-path.ts'
 
@@ -76,7 +77,7 @@ export const swapInStaged = (data: string): boolean => {
   if (!existsSync(stagedFile(data))) return false
   const folder = replacedFolder(data)
   for (const name of ['leasehold.db', 'leasehold.db-wal', 'leasehold.db-shm'].filter((one) => existsSync(join(data, one)))) {
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    makeFolder(folder, 0o700)
     renameSync(join(data, name), join(folder, name))
   }
   renameSync(stagedFile(data), databaseFile(data))

@@ -1,7 +1,8 @@
 /** A rehearsal's folder, `rehearsals/ID` in the data folder. Only the process that has its lock uses its database and starts its coordinator. */
-import { mkdirSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { installationOf } from '../../../engine/installation/index.ts'
+import { makeFolder } from '../../../lib/make-folder.ts'
 import { closeShared } from '../../../lib/remote/shared-ssh.ts'
 import type { InstallationId } from '../../../model/ids.ts'
 import type { Settings } from '../../../model/settings/config.ts'
@@ -32,11 +33,11 @@ export interface Rehearsal {
 export const openRehearsal = async (io: Io, settings: Settings, id: string): Promise<Rehearsal | 'running'> => {
   const folder = join(rehearsalsFolder(settings), id)
   const dataFolder = settings.data.value
-  mkdirSync(rehearsalsFolder(settings), { recursive: true, mode: 0o700 })
+  makeFolder(rehearsalsFolder(settings), 0o700)
   // The lock comes before the folder, so that no other process takes a new rehearsal for an abandoned one.
   const unlock = await tryFileLock(`${folder}.lock`)
   if (unlock === null) return 'running'
-  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  makeFolder(folder, 0o700)
   const store = await openStore(databaseFile(folder)).catch((error: unknown) => {
     unlock()
     throw new CliError(
