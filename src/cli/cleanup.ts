@@ -1,8 +1,10 @@
 /** `leasehold cleanup`: deletes expired direct boxes. */
 import { type Command, Option } from 'commander'
+import { messageOf } from '../client/errors.ts'
 import { counted } from '../lib/counted.ts'
 import type { Settings } from '../model/settings/config.ts'
 import { type CleanupReport, type CleanupRow, waitText } from '../model/direct/cleanup.ts'
+import { backupsIn, deleteExpiredBackups, expiredBackups } from '../store/rescued.ts'
 import { act, type Cli } from './support/cli.ts'
 import { agrees } from './support/confirm.ts'
 import { exitCodes, usageError } from './support/errors.ts'
@@ -47,6 +49,7 @@ export const define = (command: Command, cli: Cli): void => {
       return
     }
     const provider = flags['provider'] as string | undefined
+    if (provider === undefined) cleanBackups(cli, backupsIn(settings.data.value), flags['dryRun'] ? 'report' : 'delete')
     const mustAsk = !flags['dryRun'] && !flags['yes']
     const confirmed = mustAsk ? await confirmWaiting(cli, direct, provider) : undefined
     const report = await cli.waiting(
@@ -83,6 +86,17 @@ export const define = (command: Command, cli: Cli): void => {
     }
     cli.say(summaryOf(report))
   })
+}
+
+/** A failure is only a warning, because the boxes matter more. */
+const cleanBackups = (cli: Cli, backups: string, mode: 'report' | 'delete'): void => {
+  try {
+    const { length } = mode === 'delete' ? deleteExpiredBackups(backups) : expiredBackups(backups)
+    const verb = mode === 'delete' ? 'deleted' : 'would delete'
+    if (length > 0) cli.say(`${verb} ${counted(length, 'folder')} of saved files older than a week in ${backups}`)
+  } catch (error) {
+    cli.warn(`could not delete the old folders in ${backups}: ${messageOf(error)}`)
+  }
 }
 
 /** @returns the waiting boxes that the user wants deleted; undefined without a terminal, where all are deleted */

@@ -56,7 +56,7 @@ export interface Exit {
   /** 124 after a timeout, 128 + n after signal n. */
   exitCode: number
   timedOut: boolean
-  /** Another checkout has synced other files to this shared box, so the result may not be that of yours. */
+  /** Another checkout or branch has synced other files to this shared box, so the result may not be that of yours. */
   filesReplaced?: true
 }
 

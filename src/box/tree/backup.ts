@@ -1,8 +1,8 @@
 /** Copies local content that git cannot restore, before a file from a box replaces it. */
 import { createHash } from 'node:crypto'
-import { cpSync, lstatSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs'
+import { cpSync, lstatSync, readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeFolder } from '../../lib/make-folder.ts'
+import { newBackupFolder, writeWhole } from '../../store/rescued.ts'
 import type { Environment } from '../context.ts'
 import { gitIn } from '../transfer/git.ts'
 import { someOf } from '../transfer/report.ts'
@@ -14,8 +14,6 @@ export interface Keeping {
   /** Creates a download folder that git ignores, for the box's commits. */
   newFolder: () => string
 }
-
-const weekMs = 7 * 24 * 3600_000
 
 const isBlob = (file: string, id: string): boolean => {
   const content = lstatSync(file).isSymbolicLink() ? readlinkSync(file, 'buffer') : readFileSync(file)
@@ -36,16 +34,6 @@ export const notInIndex = async ({ root, environment }: Checkout, paths: readonl
   return paths.filter((path) => !ids.has(path) || !isBlob(join(folder, path), ids.get(path) ?? ''))
 }
 
-/** It is outside the checkout, where no test runner finds it. Each new folder deletes those older than a week. */
-export const newBackupFolder = (backups: string): string => {
-  makeFolder(backups, 0o700)
-  const day = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
-  for (const name of readdirSync(backups))
-    if (/^\d{4}-\d\d-\d\d-\w{6}$/.test(name) && name < day(Date.now() - weekMs))
-      rmSync(join(backups, name), { recursive: true, force: true })
-  return mkdtempSync(join(backups, `${day(Date.now())}-`))
-}
-
 export interface Backup {
   path: string
   /** The folder that has the copy under that path. */
@@ -57,7 +45,7 @@ export const backUp = async (checkout: Checkout, paths: readonly string[], backu
   const unique = await notInIndex(checkout, paths)
   if (unique.length === 0) return []
   const savedTo = newBackupFolder(backups)
-  for (const path of unique) cpSync(join(checkout.root, path), join(savedTo, path), { verbatimSymlinks: true })
+  for (const path of unique) writeWhole(join(savedTo, path), (to) => cpSync(join(checkout.root, path), to, { verbatimSymlinks: true }))
   return unique.map((path) => ({ path, savedTo }))
 }
 

@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, wri
 import { join, relative } from 'node:path'
 import { shellWord } from '../../lib/shell-variables.ts'
 import { isFolder, isRegular, type Sent } from '../../model/repo/sync.ts'
+import { writeWhole } from '../../store/rescued.ts'
 import type { Environment } from '../context.ts'
 import { gitIn, withoutRepository } from '../transfer/git.ts'
 import { listFolders } from './read-box.ts'
@@ -63,9 +64,9 @@ export const fetchCommand = (from: string): string => `git fetch ${from} '+refs/
  */
 export const saveRepository = (copy: string, folder: string): string => {
   const saved = join(folder, 'box.git')
-  mkdirSync(join(saved, 'refs'), { recursive: true })
   const filter = (source: string): boolean => !/^(hooks|config|config\.worktree|commondir)$/i.test(relative(copy, source))
-  cpSync(copy, saved, { recursive: true, filter })
+  writeWhole(saved, (to) => cpSync(copy, to, { recursive: true, filter }))
+  mkdirSync(join(saved, 'refs'), { recursive: true })
   const config = existsSync(join(copy, 'config')) ? readFileSync(join(copy, 'config'), 'utf8') : ''
   const formats = config.match(/\b(objectformat|refstorage) *= *\w+/gi) ?? []
   writeFileSync(join(saved, 'config'), `[core]\nrepositoryformatversion = 1\nbare = true\n[extensions]\n${formats.join('\n')}\n`)

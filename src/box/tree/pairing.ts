@@ -7,6 +7,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import { isSharedByBranches } from '../../model/lease/tree-name.ts'
 import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
+import { backupsIn } from '../../store/rescued.ts'
 import { isRunLocked } from '../../store/run-locks.ts'
 import { checkoutsIn, recordIn, unsavedRecord } from '../../store/unsaved.ts'
 import type { Connection } from '../connection.ts'
@@ -63,7 +64,7 @@ export const newDownloadFolder = (parent: string, { slug }: LeaseView): string =
 
 export const protectionOf = (context: BoxContext, lease: LeaseView): Protection => ({
   environment: context.environment,
-  backups: join(dirname(context.claims.folder), 'replaced'),
+  backups: backupsIn(dirname(context.claims.folder)),
   newFolder() {
     const folder = newDownloadFolder(context.folder, lease)
     mkdirSync(folder)

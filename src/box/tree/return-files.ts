@@ -1,11 +1,12 @@
 /** Applies the edits that were made in a box to the checkout. */
-import { chmodSync, cpSync, lstatSync, mkdirSync, renameSync, rmdirSync, unlinkSync } from 'node:fs'
+import { chmodSync, cpSync, lstatSync, mkdirSync, readdirSync, renameSync, rmdirSync, unlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isRegularOrAbsent, isSameFile } from '../../model/repo/compare.ts'
 import { foldersOf, type Sent, type Signature } from '../../model/repo/sync.ts'
+import { newBackupFolder, writeWhole } from '../../store/rescued.ts'
 import { afterChanges, returnedText, someOf, type Transferred } from '../transfer/report.ts'
 import { fileMode, withStage } from '../transfer/stage.ts'
-import { type Backup, backUp, backupWarnings, type Keeping, newBackupFolder } from './backup.ts'
+import { type Backup, backUp, backupWarnings, type Keeping } from './backup.ts'
 import { applyCaseRenames, caseRenameWarnings, pairCaseRenames } from './case-renames.ts'
 import { type Change, fetchChanges, localHash, type Sides } from './changes.ts'
 import type { Conflict } from './check-return.ts'
@@ -126,7 +127,7 @@ const saveConflict = async (
 ): Promise<Outcome> => {
   const savedTo = newBackupFolder(backups)
   mkdirSync(join(stage, 'changed'), { recursive: true })
-  cpSync(stage, savedTo, { recursive: true })
+  for (const name of readdirSync(stage)) writeWhole(join(savedTo, name), (to) => cpSync(join(stage, name), to, { recursive: true }))
   saveDeletions(savedTo, pathsOf(changes.filter(({ box, action }) => box === null && action !== 'nothing')))
   const archived = await saveArchives(session, archives, savedTo, limitBytes)
   const summary =

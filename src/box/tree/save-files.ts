@@ -1,7 +1,8 @@
 /** Saves files of a box outside the checkout, where no test runner collects them. */
-import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { appendFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { type Signature, sizeOf } from '../../model/repo/sync.ts'
+import { writeWhole } from '../../store/rescued.ts'
 import { someOf } from '../transfer/report.ts'
 import { byteSize } from '../transfer/work-tree.ts'
 import { type OnFile, readLatest } from './read-box.ts'
@@ -12,13 +13,11 @@ export const writerInto =
   (folder: string): OnFile =>
   (path, content, mode) => {
     if (mode === 'link') return appendFileSync(join(folder, 'links.txt'), `${path} -> ${content.toString()}\n`)
-    const file = join(folder, 'changed', path)
-    mkdirSync(dirname(file), { recursive: true })
-    writeFileSync(file, content, { mode: mode | 0o600 })
+    writeWhole(join(folder, 'changed', path), (to) => writeFileSync(to, content, { mode: mode | 0o600 }))
   }
 
 export const saveDeletions = (folder: string, paths: readonly string[]): void =>
-  writeFileSync(join(folder, 'deleted.txt'), paths.map((path) => `${path}\n`).join(''))
+  writeWhole(join(folder, 'deleted.txt'), (to) => writeFileSync(to, paths.map((path) => `${path}\n`).join('')))
 
 export interface SavedFiles {
   /** A sentence that names the folder and the files without a copy. */

@@ -22,6 +22,7 @@ import { warningOf } from '../../model/lease/limit-gaps.ts'
 import { ignoredInDirectMode } from '../../model/settings/ineffective.ts'
 import { sweepsOff } from '../../model/settings/sweep.ts'
 import { openClaims } from '../../store/claims.ts'
+import { backupsIn, deleteExpiredBackups } from '../../store/rescued.ts'
 import { openSqliteStore } from '../../store/sqlite/index.ts'
 import { startCleaning } from './auto-cleanup.ts'
 import { directClient } from './client.ts'
@@ -128,6 +129,11 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
       lockRun: (leaseID, kind) => answer(withClaim(runtime, leaseID, (file) => file.lockRun(kind))),
       cleanup: (input) => answer(cleanupDirect(runtime, input)),
       async cleanBeside(request, options, say) {
+        try {
+          deleteExpiredBackups(backupsIn(data))
+        } catch {
+          // A typed cleanup reports the cause.
+        }
         const leaseIDs = await answer(takeDue(runtime, request, options))
         if (leaseIDs.length === 0) return
         const finish = startCleaning({ leaseIDs, graceMs: options.graceMs, data, environment: caller.io.environment })

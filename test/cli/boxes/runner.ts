@@ -98,7 +98,7 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
     const { said } = await enter(detachInBox, { ifRunning: 'fail', ...options, words: ['sh', '-ec', script] })
     const read = (waitSeconds) => {
       const { use } = connect({})
-      return readDetached(use.connection, { signal: new AbortController().signal, waitSeconds }).finally(use.end)
+      return readDetached(use.connection, { signal: new AbortController().signal, waitSeconds }).finally(() => void use.end())
     }
     return { said, read }
   }
