@@ -3,6 +3,7 @@ import type { Inspection } from '../box/detached/inspect.ts'
 import type { DetachedResult } from '../box/detached/stopped.ts'
 import { BoxError } from '../box/errors.ts'
 import { getLease } from '../box/lease/get.ts'
+import { callersCheckout } from '../box/tree/pairing.ts'
 import { unsavedOf } from '../box/unsaved.ts'
 import { decideEnd, type EndFacts, type EndOfUse } from '../model/lease/end-of-use.ts'
 import { pathsToDownload, type Unsaved } from '../model/repo/unsaved.ts'
@@ -39,7 +40,9 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
   if (wanted === null) return { job: await box.follow(), downloaded: { state: 'not-wanted' } }
   const { holder, lease } = box.handle
   const { subfolder } = await box.inspect()
-  let unsaved: Unsaved | null = { kind: 'download', paths: below(subfolder, wanted.paths) }
+  // This keeps a sync from replacing the job's files between its end and the download.
+  const run = { checkout: callersCheckout(holder), name: 'logs' }
+  let unsaved: Unsaved | null = { kind: 'download', paths: below(subfolder, wanted.paths), run }
   const entry = holder.claims.read(lease.id).kind === 'claim' ? await unsavedOf(holder, lease).open(unsaved) : undefined
   try {
     const job = await box.follow()

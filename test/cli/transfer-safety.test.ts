@@ -310,7 +310,7 @@ describe('a download over the checkout', () => {
     await home.sync({ git: true })
     expect((await home.download()).warnings).toEqual([expect.stringContaining('not copied over it')])
     inBox('echo A > a; git commit -qam agent')
-    await expect(home.download(['.'], { newFolder: () => '/dev/null' })).rejects.toThrow('ENOTDIR')
+    await expect(home.download(['.'], { newFolder: () => '/dev/null' })).rejects.toThrow('EEXIST')
     follow(await warningsOf(home.download()))
     expect([state(), home.sh('cat a; git show box/HEAD:a')]).toEqual([before, 'A\nA\n'])
   })

@@ -38,8 +38,8 @@ export interface DownloadingRun {
   /** Its job or program. */
   name: string
   /** After a sync: the id of its client, and the file in the box that its command writes as it begins. */
-  client: string | undefined
-  processFile: string | undefined
+  client?: string | undefined
+  processFile?: string | undefined
 }
 
 export type Unsaved =

@@ -334,6 +334,17 @@ const docker = [
     [useBusybox, make, repoFile({ jobs: { build: { run: 'echo ran', download: ['result'] } } }), 'run --id one --detach --job build'],
     'logs stop',
   ],
+  [
+    "a sync beside a detached command's file",
+    [
+      ...checkout,
+      detach,
+      'run --id one -- until [ -s result ]; do sleep 0.1; done',
+      shell('echo 2 > result'),
+      'run --id one --sync -- true',
+    ],
+    'kill',
+  ],
   ['a removal on a reset Engine', [warm, resetEngine, tryTo(stop), removal('show')], { direct: 'backend admin' }],
   ["a killed run's edits in a named box", [...checkout, killRun('dev'), 'stop --reuse dev'], 'run stop'],
   ["a killed run's edits after a reboot", [...checkout, killRun('dev'), reboot, 'stop --reuse dev'], 'run stop'],
