@@ -50,7 +50,9 @@ it("says how to fetch a detached job's downloads, and records its status when th
   const file = join(operator.data, '.leasehold.yml')
   writeFileSync(file, 'jobs: {soak: {run: exit 6, download: out}}')
   onTestFinished(() => rmSync(file))
-  expect((await cli('run', '--id', 'box', '--trust', '--job', 'soak', '--detach')).err).toMatch(/warning: .*"leasehold cp box:out /)
+  expect((await cli('run', '--id', 'box', '--trust', '--job', 'soak', '--detach')).err).toMatch(
+    /"leasehold logs lh_\w+ --follow --download out"/,
+  )
   await until(async () => (await detach('true')).status === 0, 'the job has ended')
   expect(await runEvents(operator.claims()[0].leaseID)).toContainEqual(expect.stringContaining('Job soak (sh) exited with status 6'))
   await cli('logs', 'box', '--follow')
