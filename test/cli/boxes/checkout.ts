@@ -21,8 +21,15 @@ export const sh = (cwd, script) =>
 
 /** The content of each regular file, outside `.git` and Leasehold's hidden folders. */
 export const filesIn = (folder) => {
-  const paths = fs.readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((path) => !/(^|\/)\.(git(\/|$)|leasehold-)/.test(path))
-  const files = paths.filter((path) => fs.lstatSync(join(folder, path)).isFile())
+  // A sync may delete its hidden folder at any time, so that is not entered.
+  const filesBelow = (parent) =>
+    fs.readdirSync(join(folder, parent), { withFileTypes: true }).flatMap((entry) => {
+      const path = join(parent, entry.name)
+      if (/^\.(git$|leasehold-)/.test(entry.name)) return []
+      if (entry.isDirectory()) return filesBelow(path)
+      return entry.isFile() ? [path] : []
+    })
+  const files = filesBelow('')
   return Object.fromEntries(files.map((path) => [path, fs.readFileSync(join(folder, path), 'latin1')]))
 }
 
