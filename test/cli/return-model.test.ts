@@ -137,7 +137,8 @@ const checkOwed = (world, { action }) => {
   const isDropped = ({ event, branch, isLarge }) =>
     event === 'unfinished' && branch === world.branch && (isLarge || isFetch) && ignoresResults(world)
   world.owed = world.owed.filter((result) => !isIn('home home.data/replaced', result) && !isDropped(result))
-  const lost = world.owed.filter((result) => world.unsaved().length === 0 || !isIn('there', result))
+  const hasEntry = ({ event }) => world.unsaved().some(({ kind }) => kind === (event === 'unfinished' ? 'edits' : 'download'))
+  const lost = world.owed.filter((result) => !hasEntry(result) || !isIn('there', result))
   expect(lost, 'results without a copy or an entry').toEqual([])
   // Large results that have returned would exceed the limit of every later sync.
   sh(world.folder, 'rm -f out-*; git checkout -q report')
