@@ -289,7 +289,7 @@ In a flag or variable, use JSON or a list: \`unix:///var/run/docker.sock,west=ss
 
 ## Sweeps
 
-Set these in the environment of \`serve\`; they have no file keys. \`leasehold status\` shows the values in effect. \`<PROVIDER>\` is the provider's
+Set these in the environment of \`serve\`. The most common also have [file keys](../guide/operating.md#projects-and-sweeps). \`leasehold status\` shows the values in effect. \`<PROVIDER>\` is the provider's
 name in capitals, and its variable overrides the global one.
 
 ${table(

@@ -16,6 +16,7 @@ import type { JobBox } from '../leasing/collect.ts'
 import { attachLease, type LeaseHandle } from '../leasing/handle.ts'
 import { runningSource } from '../leasing/run/return.ts'
 import { formatDuration } from '../lib/duration.ts'
+import { copyAdvice } from '../model/lease/stopped.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { finishJob, type JobOptions, releaseJob } from './leasing/end-job.ts'
@@ -115,10 +116,11 @@ const printExisting = async (cli: Cli, flags: Flags, lease: LeaseView, part: Det
 }
 
 /** @param whyLost why a command that no longer runs may have no exit status */
-const reportState = (cli: Cli, flags: Flags, { program, job, state, ended, filesReplaced }: DetachedResult, whyLost: string): void => {
+const reportState = (cli: Cli, flags: Flags, { id }: LeaseView, { program, job, state, ended, filesReplaced }: DetachedResult, whyLost: string): void => {
   if (filesReplaced) cli.warn(replacedWarning)
   const name = job ?? program
   const lost = `${name} left no exit status, because ${whyLost}`
+  if (state === 'lost' && endsJob(flags)) throw new CliError(`${lost}. ${copyAdvice(id)}, then delete the box with "leasehold stop ${id}"`)
   if (state === 'lost' && flags['follow']) throw new CliError(lost)
   if (state === 'lost') return cli.warn(lost)
   if (flags['follow']) cli.exitCode = ended?.exitStatus ?? exitCodes.runFailed
@@ -139,7 +141,7 @@ const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }
   }
   await recordEnd(context, connection, part, signal)
   if (part.state !== 'running') noteRead(context, lease, part.id)
-  reportState(cli, flags, part, part.wasRestarted ? 'the box was restarted' : 'the process that watched it has ended')
+  reportState(cli, flags, lease, part, part.wasRestarted ? 'the box was restarted' : 'the process that watched it has ended')
   return part
 }
 
@@ -167,10 +169,10 @@ const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: A
       if (part.state !== 'running') noteRead(holder, lease, part.id)
       else if (flags['follow'])
         throw new CliError(`lease ${lease.id} has expired, so its command cannot be followed; it may still be running`)
-      reportState(cli, flags, part, 'the box stopped before it ended')
+      reportState(cli, flags, lease, part, 'the box stopped before it ended')
       return part
     },
-    inspect: () => Promise.resolve({ commandID: part.id, subfolder: subfolderOf(workingFolder, part.folder), hasOtherRun: false }),
+    inspect: () => Promise.resolve({ commandID: part.id, subfolder: subfolderOf(workingFolder, part.folder), hasOtherRun: false, overwritten: part.overwritten }),
     source: (subfolder) => ({
       box: { lease, access },
       subfolder,

@@ -3,8 +3,10 @@ import type { Inspection } from '../box/detached/inspect.ts'
 import type { DetachedResult } from '../box/detached/stopped.ts'
 import { BoxError } from '../box/errors.ts'
 import { getLease } from '../box/lease/get.ts'
+import { someOf } from '../box/transfer/report.ts'
 import { callersCheckout } from '../box/tree/pairing.ts'
-import { unsavedOf } from '../box/unsaved.ts'
+import { copyUnsavedAdvice } from '../box/tree/unsaved-edits.ts'
+import { isCopiedWith, unsavedOf } from '../box/unsaved.ts'
 import { decideEnd, type EndFacts, type EndOfUse } from '../model/lease/end-of-use.ts'
 import { pathsToDownload, type Unsaved } from '../model/repo/unsaved.ts'
 import { isHeld } from './explanation.ts'
@@ -46,12 +48,22 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
   const entry = holder.claims.read(lease.id).kind === 'claim' ? await unsavedOf(holder, lease).open(unsaved) : undefined
   try {
     const job = await box.follow()
-    await requireSameJob(box, job)
+    const { overwritten } = await requireSameJob(box, job)
     const missing = job.ended?.exitStatus === 0 ? 'fail' : 'name-absent'
-    const downloaded = await downloadResults(holder, box.source(subfolder), { ...wanted, missing })
+    const source = box.source(subfolder)
+    const downloaded = await downloadResults(holder, source, { ...wanted, missing })
     const { downloads, absent = [] } = downloadLeftovers(downloaded, wanted.paths)
     unsaved = downloads.length === 0 ? null : { kind: 'download', paths: below(subfolder, downloads), absent: below(subfolder, absent) }
-    return { job, downloaded }
+    const isWanted = isCopiedWith(holder, source.box, below(subfolder, wanted.paths))
+    const stale = overwritten.filter(({ path }) => isWanted(path))
+    if (stale.length === 0) return { job, downloaded }
+    const archives = [...new Set(stale.map(({ archive }) => archive))]
+    unsaved = { kind: 'download', paths: [...below(subfolder, downloads), ...archives], absent: below(subfolder, absent) }
+    throw new BoxError(
+      'transfer_failed',
+      `a sync replaced ${someOf([...new Set(stale.map(({ path }) => path))])} after the command began, so the download may have the synced version. ` +
+        `The box has archives of the earlier files. ${copyUnsavedAdvice(lease.id, archives)}, then delete the box with "leasehold stop ${lease.id}"`,
+    )
   } finally {
     entry?.close(unsaved)
   }
@@ -66,9 +78,11 @@ const boxState = async (box: JobBox, job: DetachedResult): Promise<EndFacts['box
   const { holder, lease } = box.handle
   if (usability(box.handle) === 'retained') return 'retained'
   if (await isHeld(holder, lease.id)) return 'held'
+  const record = unsavedOf(holder, lease)
+  const isSavingElsewhere = (await record.abandoned()).length < record.list().length
   const { hasOtherRun } = await requireSameJob(box, job)
   const isStartingAnother = holder.claims.resultFacts(lease.id).detached === 'unread'
-  return hasOtherRun || isStartingAnother ? 'busy' : 'usable'
+  return hasOtherRun || isStartingAnother || isSavingElsewhere ? 'busy' : 'usable'
 }
 
 /** The user has named the lease, so it counts as the job's own unless it has a reuse name. @throws if the command was replaced */

@@ -23,7 +23,7 @@ export const reportEarlierData = async (holder: Holder, created: LeaseView): Pro
     if (!earlier) return []
     const recorded = recordedDataEnd(earlier)
     if (recorded.kind === 'timed') await noteReported(holder, earlier.id)
-    const end = direct && recorded.kind === 'timed' ? await direct.dataEnd(earlier.id) : recorded
+    const end = direct && (recorded.kind === 'timed' || recorded.kind === 'held') ? await direct.dataEnd(earlier.id) : recorded
     reporter.notice(`${emptyServicesText(created)}. ${earlierDataText(created, earlier, end)}`)
     return [earlier.id]
   } catch (error) {

@@ -18,7 +18,7 @@ describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mo
   it('is released after an instant failure', async () => instantFailure(await open(), []))
   it.runIf(tier === 'release')('is released only after its end, with all results saved', async () => mishaps(await open(), []))
 
-  it('stays after a success without the path, and is released by the printed advice', async () => {
+  it("stays after a success without the path, and is released by the printed advice", async () => {
     const box = await open()
     box.write({ '.leasehold.yml': JSON.stringify({ jobs: { train: { run: 'echo 1 > model', download: ['model'] } } }), 'sub/file': '' })
     const job = await detachJob(box, ['--job', 'train', '--trust'])
@@ -52,11 +52,28 @@ describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mo
   })
 })
 
-withDocker('a job in a box that its TTL has stopped', () => {
+withDocker('a job in a Docker box', () => {
+  it('stays for its declared download, and for a result that a later sync has replaced', slow, async () => {
+    const { ok, cli, home, boxes } = await openWorkTree('direct')
+    home(`echo 'jobs: {train: {run: "echo result > code; touch other", download: other}}' >> .leasehold.yml`)
+    await ok('run --detach --no-reuse --slug job --trust --job train')
+    expect((await ok('logs job --follow --stop')).err).toContain('the download of other')
+    await ok('run --id job -- true')
+    await ok('logs job --follow --download other')
+    const { status, err } = await cli('logs job --follow --download code --stop')
+    expect([status, err]).toEqual([125, expect.stringContaining('a sync replaced code')])
+    expect((await ok('logs job --follow --stop')).err).toContain('unsaved results')
+    const [, copy, folder] = /"leasehold (cp \S+ (\S+))"/.exec(err)
+    await ok(copy)
+    expect(home(`tar -xOf ${folder}/replaced-1.tar; rm -r ${folder}`)).toContain('result')
+    await ok('logs job --follow --stop')
+    expect(await boxes()).toEqual({})
+  })
+
   it.runIf(tier === 'release').each([
     ['echo 1 > a.csv', 0, {}],
     ['sleep 600', 125, { job: 'stopped' }],
-  ])('is collected only if "%s" had ended', slow, async (script, status, left) => {
+  ])('is collected after its TTL only if "%s" had ended', slow, async (script, status, left) => {
     const { root, home, ok, cli, pass, boxes } = await openWorkTree('direct')
     home('mkdir sub; touch sub/file')
     await ok(`run --detach --no-reuse --slug job -- ${script}`, 'a/sub')

@@ -19,7 +19,7 @@ const services = { db: { ...db, ready: 'pg_isready -q' } }
 const image = 'leasehold-test-rebuilt:1'
 const nineDays = 9 * 24 * 60
 const guide = readFileSync(join(import.meta.dirname, '../../docs/guide/docker.md'), 'utf8')
-const recipe = /## Carry a database over.*?```sh\n(.*?)```/s.exec(guide)[1]
+const [, retain, copy] = /## Carry a database over.*?```sh\n(.*?)```.*?```sh\n(.*?)```/s.exec(guide)
 
 /** A work tree whose database, if it has one, has a row. @param changes Dockerfile lines of its image */
 const open = async ({ mode = 'direct', changes = [], settings = { services } } = {}) => {
@@ -46,10 +46,9 @@ const open = async ({ mode = 'direct', changes = [], settings = { services } } =
     await sleep()
     await docker('system', 'prune', '--force')
   }
-  const expectCarriedOver = async () => {
+  const expectCarriedOver = async (recipe = `${retain}${copy}leasehold stop $OLD`) => {
     const env = { ...computer.environment, DOCKER_HOST: host, OLD: lease.id, NEW: (await json('status .')).id }
-    await promisify(execFile)('sh', ['-c', `leasehold() { "$0" "$@" < /dev/null; }\n${recipe}`, executable], { env, cwd: join(root, 'a') })
-    await ok(`stop ${lease.id}`)
+    await promisify(execFile)('sh', ['-ec', `leasehold() { "$0" "$@" < /dev/null; }\n${recipe}`, executable], { env, cwd: join(root, 'a') })
     expect((await ok(select)).out).toBe('42\n')
   }
   const notice = `started empty. The earlier data stays in ${lease.id} (${lease.slug}) until `
@@ -81,6 +80,27 @@ withOwnDocker('earlier data', () =>
       expect(await ok(select)).toMatchObject({ out: '42\n', err: expect.not.stringContaining('empty') })
       sh(join(root, 'a'), 'git branch -m renamed')
       await expectCarriedOver()
+    })
+
+    it("can be copied from another branch's box, which keeps it", async () => {
+      const { root, ok, sleep, expectCarriedOver } = await open()
+      await sleep()
+      sh(join(root, 'a'), 'git checkout -qb feature')
+      await ok('run -- true')
+      await expectCarriedOver(`git checkout -q main; leasehold warmup; ${copy}git checkout -q feature`)
+      sh(join(root, 'a'), 'git checkout -q main')
+      expect((await ok(select)).out).toBe('42\n')
+    })
+
+    it('is not promised for a hold that has ended, and the advice saves it', async () => {
+      const { id, ok, cli, follow } = await open()
+      await ok('hold add . --reason wanted')
+      await cli('stop --reuse .')
+      await ok('hold remove .')
+      const err = /The earlier data.*/.exec((await ok('run -- true')).err)[0]
+      expect(await follow({ out: '', err })).toBe('stop')
+      await ok('run -- true')
+      expect((await ok(select.replace('run', `ssh ${id}`))).out).toBe('42\n')
     })
 
     it('survives a prune and a rebuilt image, and is named after a rebuild without a prune', async () => {

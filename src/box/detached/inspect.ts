@@ -12,6 +12,8 @@ export interface Inspection {
   subfolder: string
   /** A run that synced is using the box, from this computer or another. */
   hasOtherRun: boolean
+  /** The files whose edits a sync has replaced since the command started, each with the box's archive of those edits. */
+  overwritten: { path: string; archive: string }[]
 }
 
 const script = `${shellScript('./locate.sh', import.meta.url)}
@@ -20,7 +22,20 @@ id='' others=no
 [ -e "$_lh_job/superseded" ] || [ ! -s "$_lh_job/about" ] || read -r id _ < "$_lh_job/about" || exit
 for other in "$_lh_place"-run.[0-9]*; do ! group_runs "$other" || others=yes; done
 printf '%s\\0' "$id" "$others" "$(pwd -P)"
-[ ! -e "$_lh_job/folder" ] || cat "$_lh_job/folder"`
+[ ! -e "$_lh_job/folder" ] || cat "$_lh_job/folder" || exit
+printf '\\0'
+[ ! -e "$_lh_job/overwritten" ] || cat "$_lh_job/overwritten"`
+
+/** @param names each archive, followed by its files, which start with `./` */
+export const parseOverwritten = (names: readonly string[]): Inspection['overwritten'] => {
+  const files: Inspection['overwritten'] = []
+  let archive = ''
+  for (const name of names) {
+    if (name.startsWith('./')) files.push({ path: name.slice(2), archive })
+    else archive = name
+  }
+  return files
+}
 
 /** @param recorded the text of the command's file `folder`. It is empty up to version 0.6, which then means the working folder */
 export const subfolderOf = (workingFolder: string, recorded: string): string =>
@@ -28,6 +43,6 @@ export const subfolderOf = (workingFolder: string, recorded: string): string =>
 
 export const inspectDetached = async (connection: Connection, signal: AbortSignal): Promise<Inspection> => {
   const answer = await runScript({ ...connection.shell(signal), silenceMs: 30_000 }, script, placesOf(connection))
-  const [commandID = '', others, workingFolder = '', recorded = ''] = answer.split('\0')
-  return { commandID, subfolder: subfolderOf(workingFolder, recorded), hasOtherRun: others !== 'no' }
+  const [commandID = '', others, workingFolder = '', recorded = '', ...names] = answer.split('\0')
+  return { commandID, subfolder: subfolderOf(workingFolder, recorded), hasOtherRun: others !== 'no', overwritten: parseOverwritten(names) }
 }

@@ -5,11 +5,12 @@ import type { Access, LeaseView } from '../../model/wire/index.ts'
 import { BoxError } from '../errors.ts'
 import { withStoppedFolder } from '../stopped-copy.ts'
 import { type Detached, placesOf } from './index.ts'
+import { type Inspection, parseOverwritten } from './inspect.ts'
 
 export type DetachedResult = Omit<Detached, 'hasMore' | 'next'>
 
 /** `folder`: as recorded at the command's start. */
-type StoppedResult = DetachedResult & { folder: string }
+type StoppedResult = DetachedResult & Pick<Inspection, 'overwritten'> & { folder: string }
 
 const readFolder = (folder: string, mayRun: boolean): StoppedResult | null => {
   const has = (name: string): boolean => existsSync(join(folder, name))
@@ -26,6 +27,7 @@ const readFolder = (folder: string, mayRun: boolean): StoppedResult | null => {
     id,
     program,
     folder: textOf('folder'),
+    overwritten: parseOverwritten(textOf('overwritten').split('\0')),
     job: job || undefined,
     state: status === undefined ? unfinished : 'ended',
     wasRestarted: false,

@@ -127,6 +127,8 @@ apply() {
   fi
   [ -f $state/.gitignore ] || { mkdir -p $state && echo '*' > $state/.gitignore; } || return
   [ ! -f "$stage/save" ] || mv "$stage/old.tar" "$archive" || return
+  # A later download for the detached command must not take the synced files for its results.
+  if [ -f "$stage/save" ] && [ -s "$_lh_job/about" ]; then { printf '%s\0' "$archive"; cat "$stage/save"; } >> "$_lh_job/overwritten"; fi
   mv -f "$stage/history" $state/history || return
   case $detached in
     other) [ ! -f "$stage/changes" ] || true > "$_lh_job/replaced" ;;

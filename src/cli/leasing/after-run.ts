@@ -3,9 +3,11 @@ import { posix, relative } from 'node:path'
 import { hasCode } from '../../box/errors.ts'
 import { getLease, isGone } from '../../box/lease/get.ts'
 import { stateFolder } from '../../box/tree/box-list.ts'
+import { unsavedOf } from '../../box/unsaved.ts'
 import { type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import { isOverdue } from '../../leasing/mode.ts'
 import type { RunResult } from '../../leasing/run/index.ts'
+import { below } from '../../leasing/run/start.ts'
 import { isCi } from '../../leasing/settings/load.ts'
 import { fetchAdvice } from '../../leasing/unreturned.ts'
 import { formatDuration } from '../../lib/duration.ts'
@@ -53,6 +55,20 @@ export const reportSyncBack = async (
   cli.say(caveat + fetchAdvice(holder, latest))
 }
 
+/**
+ * Keeps `logs --stop` from deleting a job's declared results. It releases no reused box, and a process box's files are already here.
+ * Never throws, because the job is running.
+ */
+const noteJobDownloads = ({ cli, handle: { holder, lease }, options }: Run, { subfolder }: RunResult): void => {
+  const paths = options.downloadsAreOptional ? [] : below(subfolder, options.skippedDownloads ?? [])
+  if (paths.length === 0 || lease.reuse !== undefined || lease.provider === 'process') return
+  try {
+    unsavedOf(holder, lease).add({ kind: 'download', paths })
+  } catch (error) {
+    cli.warn(`could not record the unsaved results of ${lease.id}: ${messageOf(error)}`)
+  }
+}
+
 /** The advice has the id, because a repeated command could find another lease by the slug. */
 const adviseFollowing = ({ cli, handle, options }: Run): void => {
   const { id, keep } = handle.lease
@@ -81,6 +97,7 @@ export const leaveRunning = async (context: Run, result: RunResult): Promise<num
   if (handle.endsByItself())
     reporter.info(`lease ${lease.id} (${lease.slug}) lives until its TTL at ${lease.expiresAt}, even after the command ends`)
   else cli.warn(endlessText(handle))
+  noteJobDownloads(context, result)
   adviseFollowing(context)
   return exitCodes.ok
 }

@@ -20,13 +20,13 @@ const reasonTexts: Partial<Record<LeaveReason, string>> = {
   shared: 'it has a reuse name',
   kept: 'it is marked keep',
   retained: 'its box is retained',
-  busy: 'another command is using its box',
 }
 
 const whyLeft = (handle: LeaseHandle, reason: LeaveReason, { downloaded }: Collected): string => {
   const { id } = handle.lease
   const stop = `"leasehold stop ${id}"`
   if (reason === 'held') return `a hold or a keep label protects its box; see "leasehold explain ${id}"`
+  if (reason === 'busy') return 'another command is using its box; repeat this command once that has ended'
   if (reason !== 'unsaved') return `${reasonTexts[reason] ?? `its box is ${reason}`}; ${stop} deletes the box`
   if (downloaded.state === 'failed') return `the download failed. Fix that and repeat this command, or delete the files with ${stop}`
   const results = otherResults(handle)

@@ -78,6 +78,6 @@ export const dataEndDirect = async (runtime: DirectRuntime, leaseID: string): Pr
   if (await hasLost(runtime.context, record, 'service-data')) return { kind: 'deleted' }
   const at = await cleanupAtOf(runtime, record)
   if (at === null) return { kind: 'kept' }
-  if (at > (await runtime.context.store.now())) return { kind: 'timed', at }
+  if (record.removals.length === 0 && at > (await runtime.context.store.now())) return { kind: 'timed', at }
   return { kind: (await deletionBlock(runtime, record)) === null ? 'overdue' : 'held' }
 }
