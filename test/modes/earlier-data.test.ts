@@ -98,8 +98,10 @@ withOwnDocker('earlier data', () =>
       await cli('stop --reuse .')
       await ok('hold remove .')
       const err = /The earlier data.*/.exec((await ok('run -- true')).err)[0]
-      expect(await follow({ out: '', err })).toBe('stop')
+      expect(await follow({ out: '', err })).toBe('hold')
       await ok('run -- true')
+      await ok(`stop ${id} --retain`)
+      await ok(`hold remove ${id}`)
       expect((await ok(select.replace('run', `ssh ${id}`))).out).toBe('42\n')
     })
 

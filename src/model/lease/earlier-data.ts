@@ -38,7 +38,7 @@ export const earlierDataText = (created: LeaseView, earlier: LeaseView, end: Dat
   const events = {
     kept: 'you delete that box',
     held: 'its hold or freeze ends',
-    overdue: `the next run's cleanup, unless you first run "leasehold stop ${earlier.id} --retain"`,
+    overdue: `the next run's cleanup, unless you first run "leasehold hold add ${earlier.id} --reason TEXT"`,
   }
   const until = end.kind === 'timed' ? iso(end.at) : events[end.kind]
   const isUsable = earlier.state === 'active' && end.kind !== 'held' && earlier.expired?.wakes !== false
