@@ -86,7 +86,11 @@ withEachEngine('both modes', () =>
       await pass(6 * 24 * 60)
       await json('cleanup')
       expect([await boxes(), await read('unsaved', 'code')]).toEqual([{ unsaved: 'stopped' }, 'edited\n'])
+      // The week counts from the end of the killed run's twelve hours.
       await pass(24 * 60)
+      await ok('run -- true')
+      expect(await boxes()).toEqual({ unsaved: 'stopped' })
+      await pass(12 * 60)
       await ok('run -- true')
       expect(await boxes()).toEqual({})
     })
