@@ -116,7 +116,13 @@ const printExisting = async (cli: Cli, flags: Flags, lease: LeaseView, part: Det
 }
 
 /** @param whyLost why a command that no longer runs may have no exit status */
-const reportState = (cli: Cli, flags: Flags, { id }: LeaseView, { program, job, state, ended, filesReplaced }: DetachedResult, whyLost: string): void => {
+const reportState = (
+  cli: Cli,
+  flags: Flags,
+  { id }: LeaseView,
+  { program, job, state, ended, filesReplaced }: DetachedResult,
+  whyLost: string,
+): void => {
   if (filesReplaced) cli.warn(replacedWarning)
   const name = job ?? program
   const lost = `${name} left no exit status, because ${whyLost}`
@@ -172,7 +178,13 @@ const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: A
       reportState(cli, flags, lease, part, 'the box stopped before it ended')
       return part
     },
-    inspect: () => Promise.resolve({ commandID: part.id, subfolder: subfolderOf(workingFolder, part.folder), hasOtherRun: false, overwritten: part.overwritten }),
+    inspect: () =>
+      Promise.resolve({
+        commandID: part.id,
+        subfolder: subfolderOf(workingFolder, part.folder),
+        hasOtherRun: false,
+        overwritten: part.overwritten,
+      }),
     source: (subfolder) => ({
       box: { lease, access },
       subfolder,

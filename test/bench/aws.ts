@@ -19,14 +19,15 @@ const sum = (requests: Iterable<[string, number]>, pattern: RegExp): number =>
 const serve = async (fake) => {
   const answers = new Map()
   const requests = []
-  const server = createServer(async (request, response) => {
+  const respond = async (request, response) => {
     if (request.url === '/requests') return void response.end(JSON.stringify(requests.splice(0)))
     const [region, body] = [regionOf(request.headers.authorization), await text(request)]
     requests.push({ region, body })
     const answer = answers.get(region + body) ?? fake.answer(region, new URLSearchParams(body))
     answers.set(region + body, answer)
     response.writeHead(answer.status).end(answer.body)
-  })
+  }
+  const server = createServer((request, response) => void respond(request, response))
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   return { server, requests, endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }
 }
@@ -58,7 +59,8 @@ export async function* awsSweep(_database: BenchDatabase, open: () => Promise<Be
   Object.assign(process.env, isolated)
   for (const count of new Set([sizeOf(1000), sizeOf(10_000)])) {
     const database = await open()
-    yield await sweepOf(database, count).finally(() => database.drop())
+    yield await sweepOf(database, count)
+    await database.drop()
   }
 }
 

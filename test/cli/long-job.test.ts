@@ -18,7 +18,7 @@ describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mo
   it('is released after an instant failure', async () => instantFailure(await open(), []))
   it.runIf(tier === 'release')('is released only after its end, with all results saved', async () => mishaps(await open(), []))
 
-  it("stays after a success without the path, and is released by the printed advice", async () => {
+  it('stays after a success without the path, and is released by the printed advice', async () => {
     const box = await open()
     box.write({ '.leasehold.yml': JSON.stringify({ jobs: { train: { run: 'echo 1 > model', download: ['model'] } } }), 'sub/file': '' })
     const job = await detachJob(box, ['--job', 'train', '--trust'])
