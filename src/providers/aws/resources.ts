@@ -49,7 +49,7 @@ export interface Described {
 
 interface Details extends Partial<Omit<ListedResource, 'resource' | 'tags' | 'createdAt'>> {
   id: string | undefined
-  tags: Sdk.Tag[] | undefined
+  tags: Sdk.Tag[] | Tags | undefined
   providerState: string
   created?: Date | undefined
   facts?: Record<string, string>
@@ -60,9 +60,9 @@ const goneStates = ['terminated', 'deleted', 'closed', 'cancelled', 'failed', 'r
 const existenceOf = (state: string): FoundResource['existence'] =>
   goneStates.includes(state) ? 'gone' : goingStates.includes(state) ? 'going' : 'exists'
 
-const describe = (ec2: Ec2, kind: Kind, { id, tags: list, created, facts, ...details }: Details): Described => {
+const describe = (ec2: Ec2, kind: Kind, { id, tags: given = [], created, facts, ...details }: Details): Described => {
   if (!id) throw new Error(`EC2 described a ${kind} without an id`)
-  const tags = tagMap(list)
+  const tags = Array.isArray(given) ? tagMap(given) : given
   return {
     found: {
       resource: identityOf(ec2, kind, id, facts),
@@ -113,9 +113,10 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
   const readiness = state === 'running' ? (host ? 'ready' : 'starting') : state === 'pending' ? 'starting' : 'failed'
   const endReason = readiness === 'failed' ? endReasonOf(instance) : null
   const guard = guardOf(instance, state)
+  const tags = tagMap(instance.Tags)
   const { found } = describe(ec2, 'instance', {
     id: instance.InstanceId,
-    tags: instance.Tags,
+    tags,
     providerState: state,
     created: instance.LaunchTime,
     facts: instance.ClientToken ? { clientToken: instance.ClientToken } : {},
@@ -125,7 +126,7 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
     launchedAt: (primary?.Attachment?.AttachTime ?? instance.LaunchTime)?.getTime() ?? null,
     ...(power === undefined ? {} : { power }),
     readiness,
-    ...backstopFields(tagMap(instance.Tags), instance.LaunchTime?.getTime() ?? null),
+    ...backstopFields(tags, instance.LaunchTime?.getTime() ?? null),
     choice: {
       type: instance.InstanceType ?? '',
       ...(instance.InstanceLifecycle === 'spot' ? { market: 'spot', zone: instance.Placement?.AvailabilityZone ?? '' } : {}),
@@ -133,7 +134,7 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
     ...(readiness === 'failed' ? failedReadiness(bootFailureOf(instance) ?? { why: `the instance is ${state}` }) : {}),
     ...(endReason === null ? {} : { endReason }),
     ...(host ? { address: { host, port: 22, ...login } } : {}),
-    ...(isDirect(tagMap(instance.Tags)) ? { guard } : guard.kind === 'unarmed' && { backstopLost: guard.why }),
+    ...(isDirect(tags) ? { guard } : guard.kind === 'unarmed' && { backstopLost: guard.why }),
   })
   return { found, instance }
 }
