@@ -11,13 +11,13 @@ import type { LeaseView } from '../model/wire/index.ts'
 import { type AcquireOptions, createLease } from './acquire.ts'
 import { cleanBeside, reportOverdue } from './clean-beside.ts'
 import { type Created, cancelUnsent } from './create.ts'
-import { reportEarlierData } from './earlier-data.ts'
+import { reportEarlierBoxes } from './earlier-data.ts'
 import type { Holder } from './holder.ts'
 import { type Collector, collectorOf } from './mode.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
 import { type Acquired, type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
 import { reportEarlierEdits } from './unreturned.ts'
-import { earlierVariants, hasRunningBox, reportNewVariant, resolveThisTree, type TreeRequest, withTreeName } from './work-tree.ts'
+import { earlierVariants, hasRunningBox, resolveThisTree, type TreeRequest, withTreeName } from './work-tree.ts'
 
 export interface Extension {
   bySeconds: number
@@ -144,12 +144,10 @@ export const acquireLease = async (holder: Holder, given: TreeRequest, options: 
     }
     throw error
   })
-  // A failed explanation must not lose the new lease.
-  if (isOfTree && !created.reused) named.push(...(await reportNewVariant(holder, created.lease, options.installs).catch(() => [])))
+  const earlier = isOfTree && !created.reused ? await reportEarlierBoxes(holder, created.lease, options.installs) : []
   if (request.reuse !== undefined && !created.reused) named.push(...(await reportEarlierEdits(holder)))
-  if (isOfTree && !created.reused) named.push(...(await reportEarlierData(holder, created.lease)))
   if (created.lease.spotFallback && !created.reused) holder.reporter.warn(`lease ${created.lease.id} ${spotFallbackText}`)
-  await cleanBeside(holder, request, named)
+  if (earlier !== 'unknown') await cleanBeside(holder, request, [...named, ...earlier])
   await reportOverdue(holder, created.lease.backend)
   return handleOf(holder, created, createAgain)
 }

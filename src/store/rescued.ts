@@ -2,10 +2,9 @@
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { makeFolder } from '../lib/make-folder.ts'
+import { weekMs } from '../model/lease/stay.ts'
 
 export const backupsIn = (data: string): string => join(data, 'replaced')
-
-const weekMs = 7 * 24 * 3600_000
 
 const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
 

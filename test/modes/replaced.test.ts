@@ -1,6 +1,10 @@
 /** A work tree with several boxes: what a run's cleanup spares, and what a hold covers. */
 import { writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
+import { silentReporter } from '../../src/box/context.ts'
+import { acquireLease } from '../../src/leasing/handle.ts'
+import { createHolder } from '../../src/leasing/holder.ts'
+import { openSharedSession } from '../../src/leasing/shared-session.ts'
 import { sh } from '../cli/boxes/checkout.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
 import { openWorkTree } from './work-tree-world.ts'
@@ -28,6 +32,25 @@ it('gives a replaced box one more wait, and never deletes it in the run that nam
   expect(await after(6 * day, '--no-reuse')).toEqual({ isNamed: false, exists: true })
   expect(await after(2 * day, '--reuse .')).toEqual({ isNamed: true, exists: true })
   expect(await after(0, '--no-reuse')).toEqual({ isNamed: false, exists: false })
+})
+
+it('skips its cleanup if the search for earlier boxes fails', slow, async () => {
+  const { ok, json, pass, settle, claims, root, environment } = await openProcessTree('direct')
+  const { id } = await json('warmup --reuse . --slug old')
+  await pass(9 * day)
+  const warnings = []
+  const reporter = { ...silentReporter, warn: (text) => warnings.push(text) }
+  const io = { environment, folder: `${root}/a`, home: root }
+  const { session, close } = await openSharedSession(io, reporter.warn)
+  const get = (path, options) => (options?.query?.mine ? Promise.reject(new Error('locked')) : session.client.get(path, options))
+  const holder = createHolder({ ...session, client: { ...session.client, get } }, { ...io, now: Date.now, reporter, notify: () => {} })
+  await acquireLease(holder, { reuse: '.', slug: 'new' }, { signal: new AbortController().signal }).finally(close)
+  await settle()
+  expect(claims.ids()).toContain(id)
+  expect(warnings).toEqual([expect.stringContaining('the search for earlier boxes failed: locked')])
+  await ok('warmup --no-reuse')
+  await settle()
+  expect(claims.ids()).not.toContain(id)
 })
 
 it('warns once of a short autoCleanup, and of an ignored --idle only if it was typed', slow, async () => {
