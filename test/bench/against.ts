@@ -32,7 +32,6 @@ interface Version {
 
 interface Scenario {
   what: string
-  target: string
   folder: string
   times: number
   /** The options of `run`. */
@@ -87,7 +86,7 @@ const compare = async (scenario: Scenario, versions: Version[]): Promise<Row> =>
     peakMb: await peakMb(scenario, current.version),
     earlierPeakMb: await peakMb(scenario, earlier.version),
   }
-  return { bench: 'against', database: '-', what: scenario.what, target: scenario.target, figures }
+  return { bench: 'against', database: '-', what: scenario.what, target: '1.0, with no more memory', figures }
 }
 
 async function* onDocker(programs: string[], root: string): AsyncGenerator<Row> {
@@ -100,18 +99,18 @@ async function* onDocker(programs: string[], root: string): AsyncGenerator<Row> 
       const settings = `--set host=${engine.host} --set image=${image} --set pull=never`
       await shell(`${program} backend add boxes --provider docker --default ${settings}`, home, home)
     }
-    for (const { files, target, times } of [
-      { files: 300, target: '0.75', times: 4 * rounds },
-      { files: 5000, target: '0.75', times: 4 * rounds },
-      { files: 50_000, target: '0.6, with no more memory', times: 2 * rounds },
+    for (const { files, times } of [
+      { files: 300, times: 4 * rounds },
+      { files: 5000, times: 4 * rounds },
+      { files: 50_000, times: 2 * rounds },
     ]) {
       const folder = join(root, `files-${files}`)
       writeTree(folder, files - 1)
       await shell('touch edited; git init -q; git add .; sync', folder, root)
       const options = (): string => `--provider docker --reuse files-${files} --idle ${idle}`
-      yield await compare({ what: `reused box, one edit, ${files} files`, target, folder, times, options }, versions)
+      yield await compare({ what: `reused box, one edit, ${files} files`, folder, times, options }, versions)
     }
-    const fresh = { what: 'new box and its deletion, 300 files', target: '0.95', folder: join(root, 'files-300'), times: 2 * rounds }
+    const fresh = { what: 'new box and its deletion, 300 files', folder: join(root, 'files-300'), times: 2 * rounds }
     yield await compare({ ...fresh, options: () => '--provider docker' }, versions)
   } finally {
     for (const { home } of versions) await cleaningEnds(home)
@@ -129,7 +128,7 @@ const overSsh = async (programs: string[], root: string): Promise<Row> => {
     for (const world of worlds) leases.set(world.root, (await world.json('warmup')).id)
     const versions = programs.map((program, at) => ({ program, home: worlds[at].root }))
     const options = ({ home }: Version): string => `--id ${leases.get(home)} --reclaim`
-    return await compare({ what: 'one edit over SSH', target: '0.8', folder, times: 4 * rounds, options }, versions)
+    return await compare({ what: 'one edit over SSH', folder, times: 4 * rounds, options }, versions)
   } finally {
     for (const world of worlds) await world.close()
   }
@@ -137,7 +136,7 @@ const overSsh = async (programs: string[], root: string): Promise<Row> => {
 
 export async function* against(database: BenchDatabase): AsyncGenerator<Row> {
   if (database.name !== 'sqlite') return
-  const earlier = process.env['LEASEHOLD_BENCH_AGAINST'] ?? '32af7504'
+  const earlier = process.env['LEASEHOLD_BENCH_AGAINST'] ?? 'cb3bbfe0'
   const programs = [installedProgram(), isAbsolute(earlier) ? earlier : installCommit(earlier)]
   const root = mkdtempSync(join(tmpdir(), 'lh-against-'))
   try {
