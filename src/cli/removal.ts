@@ -73,7 +73,7 @@ export const define = (command: Command, cli: Cli): void => {
     .command('close')
     .summary('Close a failed or blocked removal without verifying deletion')
     .description(
-      'Close a removal without verifying deletion. Allowed if its retries are exhausted, it needs manual review or its account is gone; for an orphan, also if it is blocked or has not called the provider yet. The provider is first queried for remaining resources, for up to 15s. A sweep deletes those only if they form a complete group again. Otherwise delete them manually; "sweep", "status" and "admin lease-audit" report them while they exist.',
+      'Close a removal without verifying deletion. Allowed if its retries are exhausted, it needs manual review or its account is gone; for an orphan, also if it is blocked or has not called the provider yet. The provider is first queried for remaining resources, for up to 15s. A sweep deletes those only if they form a complete group again. Otherwise delete them manually; "admin lease-audit" reports them while they exist, and so do "machines" and "status" once a sweep has found them.',
     )
     .argument('<id>', 'the removal; or the box record (in_…) of an uncertain create, pool box or host whose account is gone')
     .option('--reason <text>', 'reason for the audit log (required)')

@@ -17,9 +17,11 @@ export const orphanCharge = (machine: ObservedResource, { attempts, instance }: 
   const attempt = recorded ?? attempts.find((one) => one.token === machine.fixedAttemptToken && one.scope === machine.resource.scope)
   if (!attempt || recorded?.outcome === 'bound' || verdict.reason === 'foreign.former-installation') return null
   const chargedUntil = recorded ? ((instance?.boundAttemptId === recorded.id ? instance.terminatedAt : null) ?? recorded.endedAt) : null
+  // No deletion was recorded for an abandoned machine, so a stale listing cannot contradict one.
+  const isAbandoned = recorded?.outcome === 'abandoned' && verdict.kind === 'settling'
   return {
     attemptId: attempt.id,
     since: chargedUntil ?? machine.createdAt ?? attempt.openedAt,
-    isSettled: verdict.reason === 'inFlight.stuck' || !['inFlight', 'settling', 'unseen'].includes(verdict.kind),
+    isSettled: isAbandoned || verdict.reason === 'inFlight.stuck' || !['inFlight', 'settling', 'unseen'].includes(verdict.kind),
   }
 }

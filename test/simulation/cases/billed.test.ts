@@ -2,13 +2,14 @@
 import { afterEach, expect, it } from 'vitest'
 import { addHold, closeRemoval, listFindings } from '../../../src/engine/admin/index.ts'
 import { readCosts, readUsage } from '../../../src/engine/cost/index.ts'
+import { explainKey } from '../../../src/engine/explain/index.ts'
 import { listMachines } from '../../../src/engine/explain/machines.ts'
 import { createPricer } from '../../../src/engine/cost/pricer.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { enrolMissing } from '../../../src/engine/sweep/enrol.ts'
 import { ann, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { long, openCases, requestKey, t0 } from './support.ts'
+import { long, marginMs, openCases, requestKey, t0 } from './support.ts'
 
 const hour = 3600
 
@@ -98,6 +99,28 @@ eachStore('billed machines', (openStore) => {
     expect(await hours()).toBe(before)
     await c.sweep(hour)
     expect([await kinds(), await hours()]).toEqual([{ orphan: 1 }, expect.closeTo(before + 2, 3)])
+  })
+
+  it('counts the machine of a closed removal from the next sweep, although it is too young to be classified', async () => {
+    const { c, context, kinds, hold } = await open('delete')
+    const lease = await c.lease()
+    const explain = (key) => explainKey(context, root, key, new AbortController().signal)
+    const sweepDue = async (key) => Date.parse((await explain(key)).forecast.ends.find(({ by }) => by === 'sweep').earliest)
+    c.cloud.setProtection(lease.cloudID, 'on')
+    await releaseLease(context, ann, lease.id, {})
+    await c.advance(60)
+    const { id } = await c.store.read(({ db }) => db.selectFrom('removals').select('id').executeTakeFirstOrThrow())
+    await closeRemoval(context, root, id, { reason: 'under inspection' })
+    c.cloud.setProtection(lease.cloudID, 'off')
+    await c.sweep(1)
+    expect(await kinds()).toEqual({ orphan: 1 })
+    const key = `simulated/sim-a/${lease.cloudID}`
+    expect(Math.abs((await sweepDue(lease.id)) - (await sweepDue(key)))).toBeLessThan(marginMs / 100)
+    await hold(lease)
+    expect((await explain(key)).heldBack).toContainEqual(expect.objectContaining({ what: expect.stringContaining('debugging') }))
+    c.cloud.end(lease.cloudID, {})
+    await c.sweep(600)
+    expect(await kinds()).toEqual({})
   })
 
   it.each([
