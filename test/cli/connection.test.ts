@@ -185,7 +185,9 @@ describe('leasehold config', () => {
     const status = (mode: string) => ({ status: 200, body: { status: { sweeps: [{ ...running, mode }] } } })
     coordinator.override = ({ path }) => (path === '/v1/status' ? status('delete') : null)
     const whose = `not from the coordinator at ${coordinator.url}`
-    expect((await box.run(['config'])).err).toContain(`${whose}: sweep.process.mode is delete there (environment X)\n`)
+    expect((await box.run(['config'])).err).toContain(
+      `${whose}, which needs a restart to use them: sweep.process.mode is delete there (environment X)\n`,
+    )
     coordinator.override = ({ path }) => (path === '/v1/status' ? status('report') : null)
     expect((await box.run(['config'])).err).toContain(`${whose}, which uses the same`)
     coordinator.override = () => ({ status: 403, body: { error: 'forbidden', message: 'no' } })

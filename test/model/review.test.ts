@@ -41,7 +41,7 @@ it.each<[Partial<ReviewFacts>, string]>([
   [{ code: 'retained-overdue' }, 'leasehold stop lh_1'],
   [{ code: 'fleet-held' }, 'leasehold fleet scale ci --resume'],
   [{ code: 'counts-implausible', project: 'web' }, 'leasehold sweep --override ci --project web --reason TEXT'],
-  [{ code: 'orphan' }, 'LEASEHOLD_ORPHAN_CLEANUP_MODE=delete leasehold serve'],
+  [{ code: 'orphan' }, 'leasehold explain fd_1'],
   [{ code: 'plan-waiting', plan: 'pl_0123456789abcdef' }, 'leasehold plans approve pl_0123456789ab --reason TEXT'],
   [{ removal: { id: 'rm_1', fingerprint: null } }, 'leasehold admin removals close rm_1 --reason TEXT'],
   [

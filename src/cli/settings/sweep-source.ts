@@ -26,7 +26,9 @@ export const whoseSweeps = async (client: Client, here: ReadonlyMap<string, Swee
   try {
     const { status } = await client.get<{ status: StatusView }>('/v1/status', { deadlineMs })
     const different = differences(status.sweeps, here)
-    return different.length === 0 ? `${whose}, which uses the same values` : `${whose}: ${different.join(', ')}`
+    return different.length === 0
+      ? `${whose}, which uses the same values`
+      : `${whose}, which needs a restart to use them: ${different.join(', ')}`
   } catch (error) {
     return `${whose}, which could not be queried (${messageOf(error)}); see "leasehold status"`
   }

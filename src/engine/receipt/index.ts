@@ -81,7 +81,7 @@ const removalsSummary = (removals: ReceiptView['removals'], more: number): strin
   const unknown = removals.filter((one) => one.verdict === 'unknown').length
   const unclear = unknown === 0 ? '' : `, ${unknown} with missing audit records`
   const called = removals.filter((one) => one.verdict === 'called').length
-  const partial = called === 0 ? '' : `, ${called} more that began deleting and did not finish`
+  const partial = called === 0 ? '' : `, ${called} with a deletion that is not verified`
   return `${removals.length} removals, ${deleted} of which deleted something${partial}${unclear}${rest}`
 }
 

@@ -35,14 +35,13 @@ export const waitsForOperator = (
   return code === 'missing' ? untagged > 0 : needsManualReview.has(code)
 }
 
-export const reviewCommand = ({ id, code, project, target, plan, removal, restarts }: ReviewFacts): string => {
+export const reviewCommand = ({ id, code, project, target, plan, removal }: ReviewFacts): string => {
   const inProject = projectFlag(project ?? 'default')
   if (code === 'elsewhere' || code === 'rewound') return 'leasehold admin installation adopt --original-is-stopped --reason TEXT'
   if (code === 'retained-overdue') return `leasehold stop ${target.id}`
   if (code === 'fleet-held') return `leasehold fleet scale ${target.name} --resume${inProject}`
   if (code === 'counts-implausible') return `leasehold sweep --override ${target.name}${inProject} --reason TEXT`
-  if (code === 'scope-stranded' || keepsRestarting(restarts)) return `leasehold explain ${id}`
-  if (code === 'orphan') return 'LEASEHOLD_ORPHAN_CLEANUP_MODE=delete leasehold serve'
+  if (code === 'scope-stranded' || code === 'orphan') return `leasehold explain ${id}`
   if (plan !== null) return `leasehold plans approve ${shortPlanId(plan)} --reason TEXT`
   if (removal === null) return `leasehold findings dismiss ${id} --reason TEXT`
   if (removal.fingerprint === null) return `leasehold admin removals close ${removal.id} --reason TEXT`

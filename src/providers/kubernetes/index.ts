@@ -86,7 +86,7 @@ export const createKubernetesProvider = (): Provider => {
     poll: (resource, _operation, given, context) => pollDeletion(open(given, context), configOf(given), resource),
     manualRemoval({ kind, nativeId }, given) {
       const { context, namespace } = configOf(given)
-      return `kubectl delete ${kind} ${nativeId} --namespace ${namespace}${context === null ? '' : ` --context ${quote(context)}`}`
+      return `kubectl delete ${kind} ${nativeId} --wait=false --namespace ${namespace}${context === null ? '' : ` --context ${quote(context)}`}`
     },
     list: (_locations, given, context) => listNamespace(open(given, context), context),
     async mayList(_location, kind, given, context) {

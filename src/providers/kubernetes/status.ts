@@ -116,7 +116,7 @@ export const readinessOf = (pod: PodState, events: PodEvent[] = []): Readiness =
   if (unscheduled) {
     // An autoscaler may still add a node, so the pod waits until its boot deadline. Only a smaller type can help after that.
     const ofAutoscaler = reasonText(events.findLast(({ reason }) => reason !== 'FailedScheduling'))
-    const next = ofAutoscaler || "Check the type, and the backend's nodeSelector and podOverlay"
+    const next = ofAutoscaler || "Try a smaller --type, such as 0.5cpu-1gb, or check the backend's nodeSelector and podOverlay"
     return { ...starting(reasonText(unscheduled), next), readinessCode: 'capacity', readinessRetry: 'elsewhere' }
   }
   const awaited = containersOf(pod).filter(isAwaited)

@@ -3,6 +3,7 @@ import { counted } from '../../../lib/counted.ts'
 import { errorText } from '../../../lib/redact.ts'
 import { acceptsNewScope, moveBackendCommand, removeBackendCommand } from '../../../model/account.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
+import { marginWarnings } from '../../../model/settings/sweep.ts'
 import type { BackendView } from '../../../model/wire/index.ts'
 import type { Config, Provider } from '../../../providers/contract.ts'
 import { findBackend, listBackends, setBackendScope, updateBackend as update, type BackendRow } from '../../../store/backends.ts'
@@ -126,6 +127,7 @@ export const updateBackend = async (
       event(tx, 'backend.updated', { settings: settings.join(', ') }, { project, actor: actor.name, targets: [backendTarget(before)] }),
     ])
     warnings.push(...(await droppedRegionWarnings(tx, provider, before, config)), ...tagWarningsOf(config))
+    warnings.push(...marginWarnings(change.config?.['marginSeconds'], provider))
     if (actor !== configActor)
       warnings.push(...(await pricingWarnings(tx, context, project, name)), ...declaredWarnings(context, 'backend', project, name))
     return { ...backendView((await findBackend(tx, project, name)) as BackendRow), ...(warnings.length > 0 ? { warnings } : {}) }
