@@ -1,5 +1,8 @@
 /** Proxies, policies and node pools of a company's cluster. */
+import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { context } from '../../../src/plugin/conformance/request.ts'
 import { loadCredentials } from '../../../src/providers/kubernetes/credentials.ts'
@@ -78,5 +81,20 @@ export const followsGuide = (cluster) => {
     const add = ['backend', 'add', 'k8s', ...addBackend('kubernetes', w.settings).slice(3), '--setup-file', 'setup.sh']
     expect(await box.cli(add)).toMatchObject({ status: 0 })
     expect(await box.cli(firstRunOf('kubernetes'))).toMatchObject({ status: 0, out: 'by-1000\nsetup.sh\n' })
+  })
+
+  it("explains the guide's practice orphan, and leaves no pod", async () => {
+    const w = await kubernetesWorld(cluster())
+    const root = join(import.meta.dirname, '../../..')
+    const block = (page, heading) =>
+      new RegExp(`${heading}.*?\`\`\`sh\n(.*?)\`\`\``, 's').exec(readFileSync(`${root}/docs/guide/${page}.md`, 'utf8'))[1]
+    const drill = block('kubernetes', '## Practise')
+      .replaceAll('leases', w.namespace)
+      .replace('--set', `--set image=${w.settings.image} --set types=${w.settings.types} --set`)
+    const env = { PATH: `${root}/.tmp/k8s/bin:${process.env.PATH}`, HOME: w.root, TMPDIR: w.root, KUBECONFIG: w.kubeconfig }
+    const script = `trap 'kill $coordinator' ERR\n${block('tour', '# Tour')}${drill}wait`
+    const { stdout } = await promisify(execFile)('bash', ['-ec', script], { cwd: root, env })
+    expect(stdout).toContain('[orphan.owner-ended]')
+    await expect.poll(() => w.objects()).toEqual([])
   })
 }
