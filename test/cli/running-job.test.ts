@@ -103,6 +103,18 @@ it("returns a job's file with no other run, and with a fetch only after its end"
   expect(home('cat results')).toBe(job.rows)
 })
 
+it("returns a job's new file before no other run, but returns one that is older than the job", async () => {
+  await runner.run('echo earlier > older; sleep 0.05')
+  const job = await start()
+  inBox('echo weights > model')
+  expect((await runner.back(':', { origin: 'attached' })).said).toContain('model (left for a running command)')
+  expect(home('git clean -f')).toBe('Removing older\n')
+  await runner.run(':')
+  await expectWhole(job)
+  await runner.fetch()
+  expect(home('cat model')).toBe('weights\n')
+})
+
 it('keeps the open file if home has a copy of it, and sends an edit to a file that was only touched', async () => {
   const job = await start()
   inBox('touch a b')

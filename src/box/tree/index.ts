@@ -164,7 +164,8 @@ const returningOf = async (
   if (!returning) return undefined
   const { own } = await session.facts
   const hasPlainRun = await watchPlainCommands(context, connection.lease.id)
-  const baseline = options.earlierEdits === 'return' ? undefined : returning.baseline
+  // The return before this sync may have left new files for a running command.
+  const baseline = options.earlierEdits === 'return' && own.length === 0 ? undefined : returning.baseline
   const before = { files: [...returning.baseline.earlier], problem: returning.baseline.problem }
   return {
     by: { kind: 'run', synced: record, baseline, hadCompany: () => own.length > 0 || hasPlainRun() },

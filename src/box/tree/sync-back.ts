@@ -107,7 +107,7 @@ const findSpared = async (turn: Turn, by: Returner, box: BoxTree): Promise<Set<s
   if (by.kind === 'run') return new Set(by.synced.spared)
   const { sent, spared } = turn.record
   const isChanged = (path: string): boolean => (box.files.get(path) ?? null) !== sent.get(path)?.signature
-  const changed = by.kind === 'fetch' ? spared : [...sent.keys()].filter(isChanged)
+  const changed = by.kind === 'fetch' ? spared : [...new Set([...sent.keys(), ...box.files.keys()])].filter(isChanged)
   return new Set((await findProduced(turn, changed)).keys())
 }
 
