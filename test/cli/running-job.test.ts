@@ -115,6 +115,13 @@ it("returns a job's new file before no other run, but returns one that is older 
   expect(home('cat model')).toBe('weights\n')
 })
 
+it('warns against reverting a returned file only while a job may be writing it', async () => {
+  const job = await start()
+  expect((await runner.back('echo one > a')).said).toContain('If it wrote a, do not revert')
+  await expectWhole(job)
+  expect((await runner.back('echo two > a')).said).not.toContain('do not revert')
+})
+
 it('keeps the open file if home has a copy of it, and sends an edit to a file that was only touched', async () => {
   const job = await start()
   inBox('touch a b')
