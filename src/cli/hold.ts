@@ -1,13 +1,13 @@
 /** `leasehold hold add|list|remove`: protects resources from deletion, with a reason and an end time. */
 import type { Command } from 'commander'
-import { claimedLease } from '../box/lease/get.ts'
+import { claimedLease, getLease } from '../box/lease/get.ts'
 import { ApiError } from '../client/errors.ts'
 import type { HoldView } from '../model/wire/index.ts'
 import type { Holder } from '../leasing/holder.ts'
 import { resolveWholeBranch } from '../leasing/work-tree.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
-import { CliError, exitCodes, usageError } from './support/errors.ts'
+import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
 import { holdWarnings, otherModeText } from '../leasing/mode.ts'
@@ -62,8 +62,23 @@ export const define = (command: Command, cli: Cli): void => {
       const { body } = await client.call<{ hold?: HoldView }>('DELETE', `/v1/holds/${segment(id)}`)
       const text = before?.removedAt ? `Hold ${id} was already removed at ${before.removedAt}.` : `Removed hold ${body.hold?.id ?? id}.`
       showHold(cli, flags, { hold: body.hold ?? body, text, isFirst: at === 0 })
+      if (session.direct && body.hold?.targetType === 'lease') await warnOfCleanup(cli, client, body.hold.targetID)
     }
   })
+}
+
+/** A stopped box's wait continues under a hold. The hold is removed by now, so a failed read is only a warning. */
+const warnOfCleanup = async (cli: Cli, client: Client, leaseID: string): Promise<void> => {
+  try {
+    const { expired } = await getLease(client, leaseID)
+    if (!expired?.cleanupAt) return
+    const when = Date.parse(expired.cleanupAt) > cli.io.now() ? `after ${expired.cleanupAt}` : 'at the next run'
+    cli.warn(
+      `lease ${leaseID} has expired, so automatic cleanup may delete its box and data ${when}. To keep them, run "leasehold stop ${leaseID} --retain"`,
+    )
+  } catch (error) {
+    cli.warn(`could not check when the box of ${leaseID} will be deleted: ${messageOf(error)}`)
+  }
 }
 
 /** `--json` prints one object, so it reports further holds on stderr. */

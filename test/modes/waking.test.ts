@@ -69,6 +69,20 @@ withEachEngine('waking', () =>
       expect((await cli('stop --reuse .')).err).toContain('bring home. Copy its files')
     })
 
+    it('gets a warning at the removal of its hold only if it has expired, and can then be retained', async () => {
+      const { id, ok, pass } = await open()
+      const holdFor = async (minutes) => {
+        await ok('hold add . --reason holiday')
+        await pass(minutes)
+        return (await ok('hold remove .')).err
+      }
+      expect(await holdFor(1)).toBe('')
+      expect(await holdFor(8 * day)).toContain(`"leasehold stop ${id} --retain"`)
+      await ok(`stop ${id} --retain`)
+      await ok('run -- true', 'b')
+      expect((await ok(`ssh ${id} -- cat /notes`)).out).toBe('mine\n')
+    })
+
     it('is renewed while it still runs, and a typed cleanup deletes it once it has expired', async () => {
       const { ok, pass, boxes, begin } = await open()
       await (await begin('--no-sync')).kill()
