@@ -15,7 +15,8 @@ export interface OpenBox {
 export const openBoxText = ({ id, project, lease, removalId, fleet, isHost }: OpenBox, account: 'reached' | 'out-of-reach'): string => {
   const isLost = account === 'out-of-reach'
   const close = `restore access or, only if the account is gone for good, run "${closeCommand(removalId ?? id)}"`
-  if (lease !== null) return `lease ${lease.id} ${lease.isRetained ? 'retains its box' : 'is live'}: run "leasehold stop ${lease.id}"`
+  if (lease?.isRetained) return `lease ${lease.id} retains its box: to delete it with its files, run "leasehold stop ${lease.id}"`
+  if (lease !== null) return `lease ${lease.id} is live: run "leasehold stop ${lease.id}"`
   if (removalId !== null) return `removal ${removalId} is unfinished: ${isLost ? close : `see "leasehold explain ${removalId}"`}`
   if (isHost) return `host ${id} is allocated: ${isLost ? close : `run "leasehold admin hosts release ${id}"`}`
   if (fleet !== null)
