@@ -67,7 +67,7 @@ export const define = (command: Command, cli: Cli): void => {
   })
 }
 
-/** A stopped box's wait continues under a hold. The hold is removed by now, so a failed read is only a warning. */
+/** Says when an expired box may be deleted. The hold is removed by now, so a failed read is only a warning. */
 const warnOfCleanup = async (cli: Cli, client: Client, leaseID: string): Promise<void> => {
   try {
     const { expired } = await getLease(client, leaseID)

@@ -38,6 +38,7 @@ it.each([
   ['detached output', { detached: 'read' }, week],
   ['a replaced box', { replacedAt: day }, day + hour],
   ["a work tree's replaced box", { reuse: tree, replacedAt: 9 * day }, 9 * day + week],
+  ['a box after its hold', { holdEndsAt: 2 * day }, 2 * day + week],
   ['a replaced box after its hold', { replacedAt: day, holdEndsAt: 2 * day }, 2 * day + week],
 ])('the deadline for %s', (_name, box, expected) => expect(deadlines(box).automatic).toBe(expected))
 

@@ -40,7 +40,7 @@ it('deletes only a stopped, unprotected box of this version, an hour after its e
   expect(await goneAt(150)).toEqual([['old'], 0])
   unlock()
   await run('hold remove held')
-  expect(await goneAt(170)).toEqual([['old', 'named', 'held', 'copied'], 1])
+  expect(await goneAt(170)).toEqual([['old', 'named', 'copied'], 1])
   expect((await json('list')).filter(({ reuse }) => reuse === 'mine')).toHaveLength(1)
   expect((await run(`receipt ${ids.old}`)).out).toContain('expired')
 })

@@ -58,7 +58,11 @@ withOwnDocker('a box that still waits', () =>
       expect(await mine.boxes()).toEqual({})
     })
 
-    it('waits a week from the end of the hold under which it lost its name', async () => {
+    it.each([
+      ['under which it lost its name', '', ['warmup --reuse . --slug asleep --keep'], ['hold remove'], 7 * day],
+      ['that is removed when it is overdue', '', [], ['hold remove'], 7 * day],
+      ['that runs out when it is overdue', ' --for 9d', [], [], 6 * day],
+    ])('waits a week from the end of a hold %s', async (_name, flags, during, ending, minutesLeft) => {
       const { id, ok, pass, settle, claims } = await open()
       const remains = async (minutes) => {
         await pass(minutes)
@@ -66,12 +70,12 @@ withOwnDocker('a box that still waits', () =>
         await settle()
         return claims.ids().includes(id)
       }
-      await ok('hold add asleep --reason evidence')
+      const hold = JSON.parse((await ok(`hold add asleep --reason evidence --json${flags}`)).out)
       await pass(day)
-      await ok('warmup --reuse . --slug asleep --keep')
+      for (const line of during) await ok(line)
       await pass(9 * day)
-      await ok(`hold remove ${JSON.parse((await ok('hold list --json')).out)[0].id}`)
-      expect([await remains(7 * day - 5), await remains(10)]).toEqual([true, false])
+      for (const line of ending) await ok(`${line} ${hold.id}`)
+      expect([await remains(minutesLeft - 5), await remains(10)]).toEqual([true, false])
     })
   }),
 )

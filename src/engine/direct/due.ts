@@ -7,7 +7,7 @@ import { isLive } from '../../model/lease/index.ts'
 import type { Use } from '../../model/lease/stay.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
-import { listHolds } from '../../store/holds.ts'
+import { type HoldRow, listHolds } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { gatherStays } from '../../store/stays.ts'
 import { leaseFacts } from '../facts.ts'
@@ -39,19 +39,19 @@ export const useOf = ({ claims }: DirectRuntime, leaseID: string, lockWaitMs: nu
       throw error
     })
 
-/** The end of the last hold that lasted beyond the move of the box's name. A hold without an end can be removed now at the earliest. */
-const holdEndOf = async (runtime: DirectRuntime, claim: Claim): Promise<number | undefined> => {
-  const { replacedAt } = notesOf(claim)
-  if (replacedAt === undefined) return undefined
+/** The end of the last hold that lasted beyond the box's expiry or replacement. A hold without an end can be removed now at the earliest. */
+const holdEndOf = async (runtime: DirectRuntime, claim: Claim, expiredAt: number): Promise<number | undefined> => {
   const { store } = runtime.context
   const now = await store.now()
+  const unusedSince = Math.min(expiredAt, Number(notesOf(claim).replacedAt ?? Infinity))
+  const endOf = (hold: HoldRow): number => Math.min(hold.removed_at ?? hold.until_at ?? now, hold.until_at ?? Infinity)
+  const holds = await store.read((session) => listHolds(session, { project: null, all: true, now }))
+  const later = holds.filter((hold) => endOf(hold) >= unusedSince)
+  if (later.length === 0) return undefined
   const { lease, attempt } = await loadRecord(runtime, claim.leaseID)
   const target = holdTargetOf(lease, attempt)
-  const holds = await store.read((session) => listHolds(session, { project: null, all: true, now }))
-  const own = holds.filter((row) => holdAmong([{ id: row.id, targetType: row.target_type, targetId: row.target_id }], target))
-  const ends = own.map((row) => Math.min(row.removed_at ?? row.until_at ?? now, row.until_at ?? Infinity))
-  const later = ends.filter((end) => end >= Number(replacedAt))
-  return later.length > 0 ? Math.max(...later) : undefined
+  const own = later.filter((hold) => holdAmong([{ id: hold.id, targetType: hold.target_type, targetId: hold.target_id }], target))
+  return own.length > 0 ? Math.max(...own.map(endOf)) : undefined
 }
 
 /**
@@ -66,7 +66,7 @@ export const dueFactsOf = async (runtime: DirectRuntime, record: DueRecord, grac
     leaseID: lease.id,
     isKept: isKeptOnRecord(leaseFacts(lease)),
     readUse: () => use,
-    waits: waits && { ...waits, holdEndsAt: await holdEndOf(runtime, claim) },
+    waits: waits && { ...waits, holdEndsAt: await holdEndOf(runtime, claim, recorded.expiredAt) },
   })
   return { ...recorded, stays }
 }

@@ -29,7 +29,7 @@ export interface Waits {
   /** Its expiry, or a later report of it as replaced or unsaved. */
   since: number
   waitMs: number
-  /** The end of the last hold on a box whose name has moved. */
+  /** The end of the last hold that lasted beyond the box's expiry or replacement. */
   holdEndsAt?: number | undefined
 }
 
@@ -53,7 +53,7 @@ export interface Stay {
   until: number
 }
 
-/** The waiting rule. Unsaved results, a detached command's output and a replaced box after its hold get at least a week. */
+/** The waiting rule. Unsaved results, a detached command's output and a box after its hold get at least a week. */
 const waitEnd = ({ since, waitMs, holdEndsAt }: Waits, { unsavedAt, detached }: Pick<StayFacts, 'unsavedAt' | 'detached'>): number => {
   const hasResults = unsavedAt.length > 0 || detached !== 'none'
   const end = Math.max(since, ...unsavedAt) + (hasResults ? Math.max(waitMs, weekMs) : waitMs)
