@@ -1,5 +1,6 @@
-/** `backend test` and `backend update` through the real commands, in direct mode. */
+/** `backend test` and `backend update` through the real commands, mostly in direct mode. */
 import { expect, it } from 'vitest'
+import { openComputer, slow } from '../modes/world.ts'
 import { directWorld } from './direct-world.ts'
 
 const results = (out: string) => JSON.parse(out).steps.map(({ step, result }) => `${step} ${result}`)
@@ -21,6 +22,13 @@ it('takes a box through its life, and says which step a provider cannot do', asy
     'moved skipped',
   ])
   expect([world.cloud.all(), world.claims.list().claims]).toEqual([[], []])
+})
+
+it('advises --direct for a backend that the coordinator lacks', slow, async () => {
+  const { cli, ok } = await openComputer('coordinator', { provider: 'simulated' })
+  await ok('backend add lab --provider simulated --direct')
+  expect(await cli('backend test lab')).toMatchObject({ status: 2, err: expect.stringContaining('add --direct') })
+  await ok('backend test lab --direct')
 })
 
 it('fails if the account cannot be listed, and still deletes the box', async () => {

@@ -22,7 +22,7 @@ const differences = (running: readonly SweepModeView[], here: ReadonlyMap<string
 
 /** One sentence. Asks the coordinator what it runs with, and says so where it can't be asked. */
 export const whoseSweeps = async (client: Client, here: ReadonlyMap<string, SweepSettings>): Promise<string> => {
-  const whose = `the sweep settings shown come from this shell's environment and file, not from the coordinator at ${client.url}`
+  const whose = `sweep settings are from this shell, not from the coordinator at ${client.url}`
   try {
     const { status } = await client.get<{ status: StatusView }>('/v1/status', { deadlineMs })
     const different = differences(status.sweeps, here)

@@ -39,6 +39,8 @@ withAws('after a change at EC2', () => {
     const warningsOf = async (marginSeconds) => String((await updateBackend(context, root, 'ec2', { config: { marginSeconds } })).warnings)
     expect(await warningsOf(5)).toContain('still use a marginSeconds of 600')
     expect(await warningsOf(900)).not.toContain('marginSeconds')
+    const direct = await updateBackend({ ...context, direct: true }, root, 'ec2', { config: { marginSeconds: 5 } })
+    expect(String(direct.warnings)).not.toContain('marginSeconds')
   })
 
   it('explain says first that a held instance is gone, before and after the check of its lease', async () => {

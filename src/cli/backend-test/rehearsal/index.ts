@@ -1,6 +1,7 @@
 /** `backend test --full`: a temporary coordinator with its own database and installation rehearses the failures that cleanup exists for. */
 import { briefDuration } from '../../../lib/duration.ts'
 import { hex, letterFirst } from '../../../lib/ids.ts'
+import { iso } from '../../../lib/iso-time.ts'
 import { shellWord } from '../../../lib/shell-variables.ts'
 import { failed, skipped } from '../../../model/backend-test/checks.ts'
 import { costText, rehearsalTtlSeconds } from '../../../model/backend-test/rehearsal.ts'
@@ -78,11 +79,13 @@ const runSteps = async (run: TestRun, settings: Settings, { provider, config }: 
   const handle = await testBox(run, session, backend, rehearsalTtlSeconds)
   if (!handle) return
   const stage = { rehearsal, account, first: handle.lease, liveID: `lh_${hex(6)}` }
+  const { marginMs } = account.timing
+  const oldEnoughAt = iso(Date.now() + marginMs)
   const steps: [CheckName, string, Step][] = [
     ['orphan', 'making an orphan', makeOrphan],
     ['crash', 'killing the coordinator during a create', crashDuringCreate],
     ['timer', 'waiting for the backstop to end a machine', awaitBackstop],
-    ['report', `sweeping until the orphan is ${briefDuration(account.timing.marginMs)} old`, reportOrphan],
+    ['report', `sweeping until the orphan is ${briefDuration(marginMs)} old, at about ${oldEnoughAt}`, reportOrphan],
     ['spare', 'sweeping in delete mode, with a hold', spareHeld],
     ['collect', 'sweeping without the hold', deleteOrphan],
   ]
