@@ -5,9 +5,9 @@ import { filtersOf } from '../support/aws/query.ts'
 import { runSweep, startEngine } from '../support/drain.ts'
 import { sweepsAs } from '../support/sweep-settings.ts'
 import { admin, openCloudEngine } from './cloud-world.ts'
-import { median, ratio, rounds } from './shared.ts'
+import { median, ratio } from './shared.ts'
 
-const [target, endpoint] = process.argv.slice(2)
+const [target, endpoint, rounds] = process.argv.slice(2)
 const options = { leaseCheckMs: 86_400_000, sweepSettings: sweepsAs({ mode: 'delete' }) }
 const engine = await openCloudEngine(target, createAwsProvider({ installation: 'bench' }), options)
 await startEngine(engine)
@@ -43,7 +43,7 @@ const timeOf = async (work) => {
 
 await list()
 const times = { sweep: [], list: [] }
-for (let round = 0; round < rounds + 2; round++) {
+for (let round = 0; round < Number(rounds); round++) {
   times.sweep.push(await timeOf(sweep))
   times.list.push(await timeOf(list))
 }

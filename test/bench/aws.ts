@@ -9,7 +9,7 @@ import { createAwsProvider } from '../../src/providers/aws/index.ts'
 import { fakeEc2, regionOf, transportTo } from '../support/aws/fake.ts'
 import { isolated } from '../support/aws/moto.ts'
 import { leaseForSweep, sweepInCoordinator } from './cloud-sweep.ts'
-import type { BenchDatabase, Row } from './shared.ts'
+import { rounds, type BenchDatabase, type Row } from './shared.ts'
 
 const sizeOf = (fallback: number): number => Number(process.env['LEASEHOLD_BENCH_AWS'] ?? fallback)
 const sum = (requests: Iterable<[string, number]>, pattern: RegExp): number =>
@@ -43,10 +43,12 @@ const sweepOf = async (database: BenchDatabase, count: number): Promise<Row> => 
     const config = { regions, endpoint, batchMilliseconds: 20, securityGroups: regions.map((region) => `${region}/sg-00000001`) }
     const provider = createAwsProvider({ installation: 'bench', transport: transportTo(fake) })
     const secret = await leaseForSweep(database, provider, count, { provider: 'aws', config, regions })
+    // One garbage collection can distort a short round.
+    const ownRounds = rounds * (count <= 1000 ? 7 : 2)
     const figures = {
       ...(await sweepInCoordinator(database, secret, isolated)),
       requests: requests.filter(({ body }) => body.includes('Action=Describe')).length,
-      ...(await runScript('aws-sweep-run.ts', database.target, endpoint)),
+      ...(await runScript('aws-sweep-run.ts', database.target, endpoint, String(ownRounds))),
     }
     const what = `${count} instances with volumes, interfaces and key pairs in 4 regions`
     return { bench: 'aws sweep', database: database.name, what, target: '1.25, one request a page, 300 MB', figures }

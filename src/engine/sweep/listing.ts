@@ -133,7 +133,7 @@ export const listScope = async (
       case 'page': {
         const key = cellKey(item.location, item.kind)
         const link = createHash('sha256').update(listing.pageChains.get(key) ?? '')
-        await listing.bound.refresh()
+        if (item.resources.length > 0) await listing.bound.refresh()
         for (let at = 0; at < item.resources.length; at += refsAStatement) {
           const part = item.resources.slice(at, at + refsAStatement)
           link.update(`\n${part.map(({ resource }) => resource.immutableId).join('\n')}`)
