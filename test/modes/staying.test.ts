@@ -82,6 +82,17 @@ withOwnDocker('a box that still waits', () =>
 
 withDocker("a detached command's output", () =>
   describe('in a box', slow, () => {
+    it('is promised a week only until a stop, also if a hold blocks that stop', async () => {
+      const { ok, cli, json } = await openWorkTree('direct')
+      const forecast = async () => (await json('explain job')).forecast.summary.join(' ')
+      await ok('warmup --no-reuse --slug job')
+      await ok('run --detach --id job -- echo 42')
+      await ok('hold add job --reason evidence')
+      expect(await forecast()).toContain('for a week')
+      expect(await cli('stop job')).toMatchObject({ status: 7, err: expect.stringContaining('the next cleanup') })
+      expect(await forecast()).not.toContain('for a week')
+    })
+
     it('is read after the box has stopped, with the true status', async () => {
       const { ok, cli, json, pass, boxes, docker } = await openWorkTree('direct')
       for (const slug of ['ends', 'runs', 'none']) {

@@ -204,13 +204,15 @@ export const whyCommand = (id: string): string => `"leasehold explain ${id}"`
 export const blockedText = (lease: LeaseView, direct: boolean): string =>
   lease.cleanup.needsPerson ? keptText(lease, direct) : heldText(lease, direct)
 
+const deleterText = (id: string, direct: boolean): string => (direct ? `the next cleanup or "leasehold stop ${id}"` : 'the coordinator')
+
 const keptText = (lease: LeaseView, direct: boolean): string =>
   `lease ${lease.id} is ${lease.state}, but some of its resources are kept (${lease.cleanup.heldBy}).${remainingText(lease)} ` +
-  `Once that is lifted, ${direct ? `"leasehold stop ${lease.id}"` : 'the coordinator'} deletes them; see ${whyCommand(lease.id)}. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
+  `Once that is lifted, ${deleterText(lease.id, direct)} deletes them; see ${whyCommand(lease.id)}. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
 
 const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
   `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
-  `Once that is lifted, ${direct ? `"leasehold stop ${id}"` : 'the coordinator'} deletes it; see ${whyCommand(id)}`
+  `Once that is lifted, ${deleterText(id, direct)} deletes it; see ${whyCommand(id)}`
 
 /** A sentence to append if the removal cannot reach its account. */
 export const accountText = ({ cleanup }: LeaseView): string =>

@@ -122,7 +122,7 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   const wait = storedWait(notesOf(claim))
   if (automatic.length > 0 && wait.kind === 'timed' && (facts.graceMs ?? Infinity) > wait.ms)
     notes.push('The box was leased with a shorter autoCleanup than is set here, and commands without your setting apply that one.')
-  notes.push(...reasons.flatMap(({ reason, until }) => (until > now && reasonNotes[reason]) || []))
+  if (facts.removal === 'none') notes.push(...reasons.flatMap(({ reason, until }) => (until > now && reasonNotes[reason]) || []))
   if (facts.isOpen) notes.push('A program has the box open, and no cleanup deletes it until that program closes it.')
   if (attached && !attached.onlyStops) return { causes: [attached], notes, next }
   return { causes: [...(attached ? [attached] : guard), { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }
