@@ -15,7 +15,10 @@ export const browserSuite = serviceOr('Chromium', existsSync(executablePath), 'a
 export const useBrowser = () => {
   let browser
   beforeAll(async () => {
-    browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'] })
+    browser = await chromium.launch({
+      executablePath,
+      args: ['--disable-gpu', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost'],
+    })
   })
   afterAll(() => browser?.close())
   return async (url, otherOrigins = []) => {
