@@ -42,7 +42,7 @@ describe.runIf(hasSshd)('on an SSH box', () => {
     const tunnel = box.start([executable, 'tunnel', box.id, `:${server.address().port}`, ...more])
     onTestFinished(() => void [tunnel.child.kill('SIGKILL'), server.close()])
     await tunnel.printed('\n')
-    const ports = tunnel.said.out.match(/(?<=127\.0\.0\.1:)\d+/g).map(Number)
+    const ports = tunnel.said.out.match(/(?<=localhost:)\d+/g).map(Number)
     const greet = async () => {
       const client = connect({ port: ports[0], host: '127.0.0.1', allowHalfOpen: true }).on('error', () => {})
       let greeting = ''
