@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { automaticAt, dueAt } from '../../src/model/direct/auto-cleanup.ts'
-import { isFirstReport, shortWaitWarnings, waitNotes, waitsOf } from '../../src/model/direct/wait.ts'
+import { isFirstReport, laterHolds, shortWaitWarnings, waitNotes, waitsOf } from '../../src/model/direct/wait.ts'
 import { listStays } from '../../src/model/lease/stay.ts'
 import { treeName } from '../../src/model/lease/tree-name.ts'
 
@@ -39,8 +39,21 @@ it.each([
   ['a replaced box', { replacedAt: day }, day + hour],
   ["a work tree's replaced box", { reuse: tree, replacedAt: 9 * day }, 9 * day + week],
   ['a box after its hold', { holdEndsAt: 2 * day }, 2 * day + week],
-  ['a replaced box after its hold', { replacedAt: day, holdEndsAt: 2 * day }, 2 * day + week],
 ])('the deadline for %s', (_name, box, expected) => expect(deadlines(box).automatic).toBe(expected))
+
+it.each([
+  ['removed after the expiry', {}, [{ removedAt: 150 }], [150]],
+  ['removed at the expiry', {}, [{ removedAt: 100 }], [100]],
+  ['removed before the expiry', {}, [{ removedAt: 99, untilAt: 150 }], []],
+  ['removed between the replacement and the expiry', { replacedAt: '50' }, [{ removedAt: 99 }], [99]],
+  ['that ran out before the expiry and was removed later', {}, [{ untilAt: 99, removedAt: 150 }], []],
+  ['that will run out', {}, [{ untilAt: 300 }], [300]],
+  ['without an end', {}, [{}], [200]],
+  ['among others', {}, [{ removedAt: 150 }, { untilAt: 300 }, {}], [300, 200, 150]],
+])('the end of a hold %s', (_name, notes, times, expected) => {
+  const holds = times.map((one) => ({ untilAt: null, removedAt: null, ...one }))
+  expect(laterHolds(notes, holds, { expiredAt: 100, nowMs: 200 }).map(({ endsAt }) => endsAt)).toEqual(expected)
+})
 
 it('counts only the first report after each expiry', () => {
   const counts = (reportedAt, now) => isFirstReport({ autoCleanup: 'true', reportedAt }, 100, now)

@@ -4,7 +4,7 @@ import { claimUse, isDirectClaim, isReady } from '../../model/direct/claim-file.
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import type { ExpiredBoxes } from '../../model/direct/overdue.ts'
 import { surelyReached } from '../../model/direct/time.ts'
-import { type AutoCleanup, isFirstReport, waitNotes } from '../../model/direct/wait.ts'
+import { type AutoCleanup, type HoldRecord, isFirstReport, waitNotes } from '../../model/direct/wait.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { stayFor } from '../../model/lease/stay.ts'
@@ -15,7 +15,7 @@ import { projectFor } from '../actor.ts'
 import { leaseFacts } from '../facts.ts'
 import type { CreateInput } from '../leases/request.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
-import { dueFactsOf, recordedFacts, useOf } from './due.ts'
+import { dueFactsOf, readHolds, recordedFacts, useOf } from './due.ts'
 import { deletionBlock, findRecord, loadRecord } from './record.ts'
 import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
 
@@ -38,6 +38,7 @@ const expiredLeases = async (runtime: DirectRuntime, graceMs: number, now: numbe
       .execute(),
   )
   const expired: Expired[] = []
+  let holds: HoldRecord[] | undefined
   for (const lease of leases) {
     const read = runtime.claims.read(lease.id)
     if (read.kind !== 'claim') continue
@@ -45,7 +46,8 @@ const expiredLeases = async (runtime: DirectRuntime, graceMs: number, now: numbe
     const recorded = recordedFacts(record)
     if (!recorded.isBeingDeleted && recorded.expiredAt > now) continue
     try {
-      expired.push({ lease, ...(await dueFactsOf(runtime, record, graceMs)) })
+      holds ??= await readHolds(runtime)
+      expired.push({ lease, ...(await dueFactsOf(runtime, { ...record, holds }, graceMs)) })
     } catch {
       if (recorded.isBeingDeleted || !isKeptOnRecord(leaseFacts(lease))) expired.push({ lease, ...recorded, stays: [], isUnreadable: true })
     }

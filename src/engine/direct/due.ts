@@ -2,12 +2,12 @@
 import { type DueFacts, expiredAtOf, notesOf } from '../../model/direct/auto-cleanup.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
-import { waitsOf } from '../../model/direct/wait.ts'
+import { type HoldRecord, laterHolds, waitsOf } from '../../model/direct/wait.ts'
 import { isLive } from '../../model/lease/index.ts'
 import type { Use } from '../../model/lease/stay.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
-import { type HoldRow, listHolds } from '../../store/holds.ts'
+import { listHolds } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { gatherStays } from '../../store/stays.ts'
 import { leaseFacts } from '../facts.ts'
@@ -21,6 +21,8 @@ export interface DueRecord {
   instance: { state: string }
   /** Known only under the claim's lock. */
   use?: Use
+  /** From `readHolds`, for a caller that checks many boxes. */
+  holds?: readonly HoldRecord[]
 }
 
 /** Reads no file. */
@@ -39,19 +41,25 @@ export const useOf = ({ claims }: DirectRuntime, leaseID: string, lockWaitMs: nu
       throw error
     })
 
-/** The end of the last hold that lasted beyond the box's expiry or replacement. A hold without an end can be removed now at the earliest. */
-const holdEndOf = async (runtime: DirectRuntime, claim: Claim, expiredAt: number): Promise<number | undefined> => {
-  const { store } = runtime.context
-  const now = await store.now()
-  const unusedSince = Math.min(expiredAt, Number(notesOf(claim).replacedAt ?? Infinity))
-  const endOf = (hold: HoldRow): number => Math.min(hold.removed_at ?? hold.until_at ?? now, hold.until_at ?? Infinity)
-  const holds = await store.read((session) => listHolds(session, { project: null, all: true, now }))
-  const later = holds.filter((hold) => endOf(hold) >= unusedSince)
+/** Includes the holds that have ended. */
+export const readHolds = async ({ context }: DirectRuntime): Promise<HoldRecord[]> => {
+  const now = await context.store.now()
+  const rows = await context.store.read((session) => listHolds(session, { project: null, all: true, now }))
+  return rows.map((row) => ({
+    id: row.id,
+    targetType: row.target_type,
+    targetId: row.target_id,
+    untilAt: row.until_at,
+    removedAt: row.removed_at,
+  }))
+}
+
+const holdEndOf = async (runtime: DirectRuntime, { claim, holds }: DueRecord, expiredAt: number): Promise<number | undefined> => {
+  const nowMs = await runtime.context.store.now()
+  const later = laterHolds(notesOf(claim), holds ?? (await readHolds(runtime)), { expiredAt, nowMs })
   if (later.length === 0) return undefined
   const { lease, attempt } = await loadRecord(runtime, claim.leaseID)
-  const target = holdTargetOf(lease, attempt)
-  const own = later.filter((hold) => holdAmong([{ id: hold.id, targetType: hold.target_type, targetId: hold.target_id }], target))
-  return own.length > 0 ? Math.max(...own.map(endOf)) : undefined
+  return holdAmong(later, holdTargetOf(lease, attempt))?.endsAt
 }
 
 /**
@@ -66,7 +74,7 @@ export const dueFactsOf = async (runtime: DirectRuntime, record: DueRecord, grac
     leaseID: lease.id,
     isKept: isKeptOnRecord(leaseFacts(lease)),
     readUse: () => use,
-    waits: waits && { ...waits, holdEndsAt: await holdEndOf(runtime, claim, recorded.expiredAt) },
+    waits: waits && { ...waits, holdEndsAt: await holdEndOf(runtime, record, recorded.expiredAt) },
   })
   return { ...recorded, stays }
 }

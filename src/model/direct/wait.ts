@@ -2,6 +2,7 @@
 import { formatDuration } from '../../lib/duration.ts'
 import { type Waits, weekMs } from '../lease/stay.ts'
 import { isTreeName } from '../lease/tree-name.ts'
+import type { HoldFacts } from '../removal/blocks.ts'
 
 export const shortWaitMs = 3_600_000
 
@@ -67,6 +68,31 @@ export const waitsOf = (notes: WaitNotes, { expiredAt, graceMs = 0, ...box }: Wa
   const since = Math.max(expiredAt, ...reports)
   if (wait.kind === 'off') return { since, waitMs: isOfWorkTree(box) ? weekMs : 0 }
   return { since, waitMs: Math.max(wait.ms, graceMs) }
+}
+
+/** An active or ended hold. Times are in ms. */
+export interface HoldRecord extends HoldFacts {
+  untilAt: number | null
+  removedAt: number | null
+}
+
+interface HoldTimes {
+  expiredAt: number
+  nowMs: number
+}
+
+/** The holds, on any target, that last beyond a box's expiry or replacement, latest end first. An indefinite hold ends now at the earliest. */
+export const laterHolds = (
+  notes: WaitNotes,
+  holds: readonly HoldRecord[],
+  { expiredAt, nowMs }: HoldTimes,
+): (HoldRecord & { endsAt: number })[] => {
+  const unusedSince = Math.min(expiredAt, Number(notes.replacedAt ?? Infinity))
+  const endOf = ({ removedAt, untilAt }: HoldRecord): number => Math.min(removedAt ?? untilAt ?? nowMs, untilAt ?? Infinity)
+  return holds
+    .filter((hold) => endOf(hold) >= unusedSince)
+    .map((hold) => ({ ...hold, endsAt: endOf(hold) }))
+    .toSorted((one, other) => other.endsAt - one.endsAt)
 }
 
 /** For a new box. Empty unless the setting shortens a work tree's week. */

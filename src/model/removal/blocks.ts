@@ -25,7 +25,7 @@ const indexOf = (holds: readonly HoldFacts[]): ReadonlyMap<string, number> => {
 }
 
 /** The first hold on any of these targets. The list must not change after the first call. */
-export const holdAmong = (holds: readonly HoldFacts[], on: HoldTargets): HoldFacts | undefined => {
+export const holdAmong = <H extends HoldFacts>(holds: readonly H[], on: HoldTargets): H | undefined => {
   if (holds.length === 0) return undefined
   const index = indexOf(holds)
   let first = Infinity
