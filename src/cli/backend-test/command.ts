@@ -17,11 +17,12 @@ const testOneBox = async (cli: Cli, flags: Flags, options: TestOptions): Promise
   const project = session.settings.project.value
   const { backends } = await session.client.get<{ backends: BackendView[] }>('/v1/backends', { query: { project } })
   const backend = backends.find((one) => one.name === options.name && one.project === (project ?? one.project))
-  if (!backend && session.direct) throw usageError(`there is no backend "${options.name}"; see "leasehold backend list"`)
-  if (!backend)
+  if (!backend) {
+    const missing = `no backend "${options.name}"; see "leasehold backend list"`
     throw usageError(
-      `the coordinator has no backend "${options.name}"; see "leasehold backend list". If you added it in direct mode, add --direct`,
+      session.direct ? `there is ${missing}` : `the coordinator has ${missing}. If you added it in direct mode, add --direct`,
     )
+  }
   const { provider, scope } = backend
   if (isCloud(provider)) await confirmCost(cli, flags, `this test runs a machine in ${scope} for a few minutes, which costs money`)
   await runTest({ cli, flags, options }, { provider, mode: session.direct ? 'direct' : 'coordinator' }, async (run) => {
