@@ -27,8 +27,12 @@ it("passes the README's command, and inherits none of the user's coordinator set
   computer.write({ '../.config/leasehold/leasehold.yml': JSON.stringify(settings) })
   await computer.ok(['backend', 'list'])
 
-  const output = await computer.ok([...words, '--report', 'report.json'])
+  const startedAt = Date.now()
+  const { status, out: output, err } = await computer.cli([...words, '--report', 'report.json'])
+  expect(status, output + err).toBe(0)
   expectPass(output)
+  const [, seconds, oldEnoughAt] = /until the orphan is (\d+)s old, at about (\S+)/.exec(err)
+  expect(Date.parse(oldEnoughAt)).toBeGreaterThan(startedAt + seconds * 1000)
   const withoutIds = (text) => text.replaceAll(/\b(\w{12}-\d|rm_\w+)/g, 'ID')
   expect(withoutIds(output)).toContain(withoutIds(/```text\n(.*?)```/s.exec(readme)[1]))
   expect([computer.rehearsals(), requests, ['simulated.db', 'admin.token'].filter((name) => existsSync(join(root, name)))]).toEqual([
