@@ -149,7 +149,8 @@ eachStore('the order of a sweep', (open) => {
       await releaseLease(w.engine.context, ann, lease.id, {})
       await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'gone')
       w.provider.boxes.set(box.resource.nativeId, box)
-      return items
+      // An empty page reads no changes, so the next page must.
+      return [{ type: 'page', location: 'here', kind: 'box', resources: [] }, ...items]
     }
     const settling = { 'settling.changed': 1 }
     expect((await w.round())?.verdicts).toEqual(settling)
