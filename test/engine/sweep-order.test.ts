@@ -139,7 +139,10 @@ eachStore('the order of a sweep', (open) => {
     expect((await w.cleanup()).clean_at).toBe(scopeAskedAt - marginMs)
   })
 
-  it('a resource that changed during the listing, or within the margin before it, is not classified', async () => {
+  it.each([
+    ['on the first page', []],
+    ['after an empty page', [{ type: 'page', location: 'here', kind: 'box', resources: [] }]],
+  ])('a resource that changed during the listing, or within the margin before it, is not classified %s', async (_name, earlierPages) => {
     const w = await begin({ mode: 'delete', graceMs: 0, live: true })
     const lease = await leaseOn(w.engine, long)
     const box = w.provider.boxes.get(lease.cloudID ?? '') as ListedResource
@@ -149,8 +152,7 @@ eachStore('the order of a sweep', (open) => {
       await releaseLease(w.engine.context, ann, lease.id, {})
       await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'gone')
       w.provider.boxes.set(box.resource.nativeId, box)
-      // An empty page reads no changes, so the next page must.
-      return [{ type: 'page', location: 'here', kind: 'box', resources: [] }, ...items]
+      return [...earlierPages, ...items]
     }
     const settling = { 'settling.changed': 1 }
     expect((await w.round())?.verdicts).toEqual(settling)
