@@ -41,12 +41,12 @@ describe('the clock of a SQLite file (I4)', () => {
     return JSON.parse(out) as Taken
   }
 
-  it('is set by the wall clock at start', async () => {
-    const store = await file().open()
-    const before = Date.now()
-    const now = await store.now()
-    expect(now).toBeGreaterThanOrEqual(before - 5)
-    expect(now).toBeLessThanOrEqual(Date.now() + 5)
+  it.each([-86_400_000, 86_400_000])('is set by the wall clock at start, here off by %i ms', (offset) => {
+    // A pause during startup makes the store's clock lag, so the lower bound is a time before the process started.
+    const beforeStart = Date.now() + offset
+    const taken = elsewhere(file().target, offset)
+    expect(taken.inside).toBeGreaterThanOrEqual(beforeStart)
+    expect(taken.inside).toBeLessThanOrEqual(taken.wall)
   })
 
   it('ignores a wall clock that jumps at run time', async () => {
