@@ -140,17 +140,16 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
     if (facts.inventory.guard.kind === 'tripped') why.push(`the inventory sanity check failed: ${facts.inventory.guard.why}`)
   }
   count(facts.newlyDenied, 'kind was denied for listing', 'kinds were denied for listing')
-  const skipped = Object.entries(facts.verdicts).filter(([reason]) => !reasonOf(reason as VerdictReason).settled)
+  const { 'settling.changed': young = 0, ...others } = facts.verdicts
+  const skipped = Object.entries(others).filter(([reason]) => !reasonOf(reason as VerdictReason).settled)
   const reasons = skipped.map(([reason]) => reason).join(', ')
   count(
     skipped.reduce((sum, [, number]) => sum + number, 0),
     `group was skipped (${reasons})`,
     `groups were skipped (${reasons})`,
   )
-  if (facts.settlingUntil) {
-    const settlingText = `too young to be classified until ${new Date(facts.settlingUntil).toISOString()}`
-    count(facts.verdicts['settling.changed'] ?? 0, `group is ${settlingText}`, `groups are ${settlingText} at the latest`)
-  }
+  const until = facts.settlingUntil ? ` until ${new Date(facts.settlingUntil).toISOString()}` : ''
+  count(young, `group is too young to be classified${until}`, `groups are too young to be classified${until && `${until} at the latest`}`)
   count(facts.deletionsInProgress, 'deletion is in progress', 'deletions are in progress')
   count(facts.deletionsToBegin ?? 0, 'deletion would begin', 'deletions would begin')
   // This counts in report mode too: a clean outcome would close the gate before the second inventory.

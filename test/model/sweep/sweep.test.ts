@@ -132,6 +132,14 @@ describe('the outcome of a sweep', () => {
     expect(ended.why.length > 0).toBe(expected !== 'clean')
   })
 
+  it('counts a young group once, apart from the other skipped groups', () => {
+    const verdicts = { 'settling.changed': 1, 'inFlight.pending': 2 }
+    expect(sweepOutcome({ ...quiet, verdicts, settlingUntil: T }).why).toEqual([
+      '2 groups were skipped (inFlight.pending)',
+      `1 group is too young to be classified until ${new Date(T).toISOString()}`,
+    ])
+  })
+
   const before = { cleanAt: T - hour, cleanMode: 'report', failures: 3 } as const
   it('clean moves the watermark to listing − margin, stores the mode and resets the delay', () => {
     expect(afterSweep(before, { outcome: 'clean', why: [] }, T, margin, 'delete')).toEqual({
