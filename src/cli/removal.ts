@@ -7,6 +7,8 @@ import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 
+const removalName = "the removal's ID or, while it is unfinished, its lease's ID or slug"
+
 const removalText = (one: RemovalView): string =>
   [
     `removal ${one.id} of ${one.name} is ${one.state}${one.stuck ? ' (stuck)' : ''}, requested ${one.openedAt} (${one.cause})`,
@@ -37,7 +39,7 @@ export const define = (command: Command, cli: Cli): void => {
     .command('show')
     .summary('Show a removal')
     .description('Show a removal with its resources and next step.')
-    .argument('<id>')
+    .argument('<id>', removalName)
   withJson(withConnection(show))
   examples(show, 'admin removals show rm_0190f3c2a1b47d4c8e5f60718293a4b5')
   act(show, async (flags, id = '') => {
@@ -53,7 +55,7 @@ export const define = (command: Command, cli: Cli): void => {
     .description(
       'Acknowledge that resources of the group were deleted outside Leasehold, and resume the removal. Each missing resource is checked again before anything else is deleted.',
     )
-    .argument('<id>')
+    .argument('<id>', removalName)
     .option('--fingerprint <hash>', 'fingerprint from "admin removals show", or its first 12 digits (required)')
     .option('--reason <text>', 'why the resources are missing, for the audit log (required)')
   withJson(withConnection(acknowledge))
@@ -75,7 +77,7 @@ export const define = (command: Command, cli: Cli): void => {
     .description(
       'Close a removal without verifying deletion. Allowed if its retries are exhausted, it needs manual review or its account is gone; for an orphan, also if it is blocked or has not called the provider yet. The provider is first queried for remaining resources, for up to 15s. A sweep deletes those only if they form a complete group again. Otherwise delete them manually; "admin lease-audit" reports them while they exist, and so do "machines" and "status" once a sweep has found them.',
     )
-    .argument('<id>', 'the removal; or the box record (in_…) of an uncertain create, pool box or host whose account is gone')
+    .argument('<id>', `${removalName}; or the box record (in_…) of an uncertain create, pool box or host whose account is gone`)
     .option('--reason <text>', 'reason for the audit log (required)')
     .option('--fingerprint <hash>', 'fail unless the removal still has this fingerprint')
   withJson(withConnection(close))

@@ -25,7 +25,7 @@ export const errorCodes = {
   records_changed: { status: 409, text: 'The Swarm records changed since they were read; review them again.' },
   removal_not_stopped: { status: 409, text: 'The removal does not need manual review.' },
   claim_refused: { status: 409, text: 'The local claim of a direct lease is missing, unusable, in use, or from another repository.' },
-  ambiguous_name: { status: 409, text: 'The slug may mean more than one machine. The message lists their lease ids.' },
+  ambiguous_name: { status: 409, text: 'The name may mean more than one machine or removal. The message lists their ids.' },
   in_use: { status: 409, text: 'The object is still in use.' },
   payload_too_large: { status: 413, text: 'The request body is too large.' },
   unsupported_media_type: { status: 415, text: 'The body must be JSON.' },

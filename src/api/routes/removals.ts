@@ -1,6 +1,6 @@
 /** Removals, and operator actions on one that has stopped. */
 import { Type, type TSchema } from 'typebox'
-import { acknowledgeAbsence, closeRemoval, getRemoval, listRemovals } from '../../engine/admin/index.ts'
+import { acknowledgeAbsence, closeRemoval, getRemoval, listRemovals, resolveRemoval } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { answer, defaultLimit, nothing, ref } from '../schemas/kinds.ts'
 import { acknowledgeBody, closeBody, Removal, removalId, removalQuery } from '../schemas/removals.ts'
@@ -49,7 +49,10 @@ export const removalRoutes = (app: Api, { context }: Wiring): void => {
         response: answers({ 200: one('The removal.') }),
       },
     },
-    async (request) => ({ removal: await getRemoval(context, request.actor, request.params.id) }),
+    async ({ actor, params }) => {
+      const id = await resolveRemoval(context, actor, params.id)
+      return { removal: await getRemoval(context, actor, id) }
+    },
   )
 
   app.post(
@@ -61,7 +64,10 @@ export const removalRoutes = (app: Api, { context }: Wiring): void => {
         'For approvers and admins. Fails if the removal no longer matches the fingerprint. Each missing resource is checked again before anything else is deleted.',
       answered: 'The resumed removal.',
     }),
-    async (request) => ({ removal: await acknowledgeAbsence(context, request.actor, request.params.id, request.body) }),
+    async ({ actor, params, body }) => {
+      const id = await resolveRemoval(context, actor, params.id)
+      return { removal: await acknowledgeAbsence(context, actor, id, body) }
+    },
   )
 
   app.post(
@@ -73,6 +79,9 @@ export const removalRoutes = (app: Api, { context }: Wiring): void => {
         'For approvers and admins. A removal started by a sweep can also be closed before its first provider call. In an unreachable account, the id may also name an instance that no lease uses. Closing does not verify deletion. Remaining resources are deleted only if a sweep finds them as a complete group.',
       answered: 'The closed removal and the resources it leaves behind.',
     }),
-    async (request) => ({ removal: await closeRemoval(context, request.actor, request.params.id, request.body) }),
+    async ({ actor, params, body }) => {
+      const id = await resolveRemoval(context, actor, params.id)
+      return { removal: await closeRemoval(context, actor, id, body) }
+    },
   )
 }

@@ -8,7 +8,9 @@ export const removalQuery = closed({
   stuck: may(flag({ description: 'Return only removals that appear to need manual review.' })),
   limit: limit(),
 })
-export const removalId = closed({ id: text({ minLength: 1 }) })
+export const removalId = closed({
+  id: text({ minLength: 1, description: "The removal's id or, while it is unfinished, its lease's id or slug." }),
+})
 export const reason = () => text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' })
 export const acknowledgeBody = closed({
   fingerprint: text({

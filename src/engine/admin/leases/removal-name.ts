@@ -1,0 +1,33 @@
+/** Resolves the name of a removal, which may be its lease's id or slug. */
+import { LeaseholdError } from '../../../model/errors.ts'
+import { attemptsOf } from '../../../store/attempts.ts'
+import { unfinishedRemovalsOf } from '../../../store/removals.ts'
+import { requireFull, type Actor } from '../../actor.ts'
+import type { EngineContext } from '../../context.ts'
+import { resolveLease } from '../../leases/name.ts'
+import { removalNotFound } from './removals.ts'
+
+/**
+ * The id of the lease's only unfinished removal. The id of a removal or a box record is returned unchanged.
+ * @throws LeaseholdError forbidden, not_found, bad_request, ambiguous_name
+ */
+export const resolveRemoval = async ({ store }: EngineContext, actor: Actor, key: string): Promise<string> => {
+  if (key.startsWith('rm_') || key.startsWith('in_')) return key
+  requireFull(actor)
+  const now = await store.now()
+  const ids = await store.read(async (session) => {
+    // As for a hold, a slug is refused while two boxes have it.
+    const lease = await resolveLease(session, actor, key, now, 'hold').catch((error: unknown) => {
+      throw error instanceof LeaseholdError && error.code === 'not_found' ? removalNotFound(key) : error
+    })
+    const attempts = await attemptsOf(session, [lease.instance_id])
+    const attemptIds = attempts.map(({ id }) => id)
+    const removals = await unfinishedRemovalsOf(session, attemptIds)
+    // A pool's box serves several leases in turn.
+    return removals.filter((row) => row.lease_id === lease.id).map(({ id }) => id)
+  })
+  const [id, another] = ids
+  if (id === undefined) throw removalNotFound(key)
+  if (another !== undefined) throw new LeaseholdError('ambiguous_name', `"${key}" may mean ${ids.join(' or ')}: specify the removal by id`)
+  return id
+}
