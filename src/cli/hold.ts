@@ -1,8 +1,10 @@
 /** `leasehold hold add|list|remove`: protects resources from deletion, with a reason and an end time. */
 import type { Command } from 'commander'
-import { claimedLease, getLease } from '../box/lease/get.ts'
+import { claimedLease } from '../box/lease/get.ts'
 import { ApiError } from '../client/errors.ts'
-import type { HoldView } from '../model/wire/index.ts'
+import { holdAmong } from '../model/removal/blocks.ts'
+import { resourceKey } from '../model/removal/identity.ts'
+import type { HoldView, LeaseView } from '../model/wire/index.ts'
 import type { Holder } from '../leasing/holder.ts'
 import { resolveWholeBranch } from '../leasing/work-tree.ts'
 import { holderOf } from './leasing/box-context.ts'
@@ -62,22 +64,31 @@ export const define = (command: Command, cli: Cli): void => {
       const { body } = await client.call<{ hold?: HoldView }>('DELETE', `/v1/holds/${segment(id)}`)
       const text = before?.removedAt ? `Hold ${id} was already removed at ${before.removedAt}.` : `Removed hold ${body.hold?.id ?? id}.`
       showHold(cli, flags, { hold: body.hold ?? body, text, isFirst: at === 0 })
-      if (session.direct && body.hold?.targetType === 'lease') await warnOfCleanup(cli, client, body.hold.targetID)
+      if (session.direct && body.hold) await warnOfCleanup(cli, client, body.hold)
     }
   })
 }
 
-/** Says when an expired box may be deleted. The hold is removed by now, so a failed read is only a warning. */
-const warnOfCleanup = async (cli: Cli, client: Client, leaseID: string): Promise<void> => {
+const isUnder = (hold: HoldView, lease: LeaseView): boolean => {
+  const { id, instanceID, project, scope, provider, location, cloudID } = lease
+  const resourceKeys = location === null || cloudID === null ? [] : [resourceKey(provider, location, cloudID)]
+  const targets = { leaseId: id, instanceId: instanceID, project, scope, resourceKeys }
+  return holdAmong([{ ...hold, targetId: hold.targetID }], targets) !== undefined
+}
+
+/** Says when the hold's expired boxes may be deleted. The hold is removed by now, so a failed read is only a warning. */
+const warnOfCleanup = async (cli: Cli, client: Client, hold: HoldView): Promise<void> => {
   try {
-    const { expired } = await getLease(client, leaseID)
-    if (!expired?.cleanupAt) return
-    const when = Date.parse(expired.cleanupAt) > cli.io.now() ? `after ${expired.cleanupAt}` : 'at the next run'
-    cli.warn(
-      `lease ${leaseID} has expired, so automatic cleanup may delete its box and data ${when}. To keep them, run "leasehold stop ${leaseID} --retain"`,
-    )
+    const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { state: 'active', limit: 500 } })
+    for (const { id, expired } of leases.filter((lease) => isUnder(hold, lease))) {
+      if (!expired?.cleanupAt) continue
+      const when = Date.parse(expired.cleanupAt) > cli.io.now() ? `after ${expired.cleanupAt}` : 'at the next run'
+      cli.warn(
+        `lease ${id} has expired, so automatic cleanup may delete its box and data ${when}. To keep them, run "leasehold stop ${id} --retain"`,
+      )
+    }
   } catch (error) {
-    cli.warn(`could not check when the box of ${leaseID} will be deleted: ${messageOf(error)}`)
+    cli.warn(`could not check when the boxes of hold ${hold.id} will be deleted: ${messageOf(error)}`)
   }
 }
 

@@ -77,6 +77,43 @@ withOwnDocker('a box that still waits', () =>
       for (const line of ending) await ok(`${line} ${hold.id}`)
       expect([await remains(minutesLeft - 5), await remains(10)]).toEqual([true, false])
     })
+
+    it('shows its deletion date under a timed hold, and not under an indefinite hold or a freeze', async () => {
+      const { id, ok, json, pass } = await open()
+      const cleanupAt = async () => (await json(`status ${id}`)).expired.cleanupAt
+      const { until } = await json('hold add asleep --reason evidence --for 9d')
+      await pass(day)
+      expect(Date.parse(await cleanupAt()) - Date.parse(until)).toBe(7 * day * 60_000)
+      const indefinite = await json('hold add asleep --reason audit')
+      expect(await cleanupAt()).toBeNull()
+      await ok(`hold remove ${indefinite.id}`)
+      await ok('freeze --reason audit')
+      expect(await cleanupAt()).toBeNull()
+    })
+
+    it('is named with its deletion date when a hold of any type on it is removed', async () => {
+      const { id, ok, json, pass } = await open()
+      const other = await json('warmup --slug other --keep', 'b')
+      const { instanceID, project, scope, location, cloudID } = await json(`status ${id}`)
+      const addAndRemove = async (target, type) => {
+        const hold = await json(`hold add ${target} --type ${type} --reason evidence`)
+        return (await ok(`hold remove ${hold.id}`)).err
+      }
+      await pass(day)
+      const targets = { lease: id, instance: instanceID, resource: `docker/${location}/${cloudID}`, project, scope }
+      for (const [type, target] of Object.entries(targets))
+        expect(await addAndRemove(target, type), type).toContain((await json(`status ${id}`)).expired.cleanupAt)
+      expect(await addAndRemove(other.id, 'lease')).not.toContain(id)
+    })
+
+    it("is deleted by doctor's advice after a blocked stop, once the hold is removed", async () => {
+      const { id, ok, cli, follow, boxes } = await open()
+      await ok('hold add asleep --reason evidence')
+      expect((await cli('stop asleep')).status).toBe(7)
+      const { remedy } = JSON.parse((await cli('doctor --json')).out).find(({ name }) => name === 'overdue boxes')
+      await ok(`hold remove ${id}`)
+      expect([await follow({ out: remedy, err: '' }), await boxes()]).toEqual(['stop', {}])
+    })
   }),
 )
 

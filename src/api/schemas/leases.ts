@@ -140,7 +140,9 @@ export const Lease = component(
       described(
         closed({
           box: oneOf(['stopped', 'running', 'unknown']),
-          cleanupAt: timeOrNull({ description: 'From when automatic cleanup may delete it. Null if it is blocked, or left to the user.' }),
+          cleanupAt: timeOrNull({
+            description: 'From when automatic cleanup may delete it. Null if it is blocked indefinitely, or left to the user.',
+          }),
           wakes: flag({ description: 'A run in its work tree, with unchanged options, starts it again.' }),
         }),
         'Only in direct mode: the lease of this Docker or process box is past its expiry, and stays active until a cleanup.',

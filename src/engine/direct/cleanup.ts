@@ -97,7 +97,7 @@ const classify = async (
   const own = run.listings.find(({ backend }) => backend === record.lease.backend)
   const observed = await readBox(run.runtime, record)
   const members = listed.flatMap((box) => box.members)
-  const blockedBy = await deletionBlock(run.runtime, record, members)
+  const blockedBy = await deletionBlock(run.runtime, record, { members })
   if (observed.kind === 'other_account' && providerOf(run.runtime.context, record.lease.provider).isEngine) {
     if (run.reset !== 'forget') return verdictOf('other_account', `${observed.why}. ${forgetAdvice}`)
     return blockedBy === null ? verdictOf('engine_reset') : verdictOf('held', blockedBy)

@@ -63,7 +63,7 @@ export const doctorDirect = async (runtime: DirectRuntime, provider: string | un
     return [...removals, await checkFreezes(session, actor, installation.level !== 'error'), installation]
   })
   const signIns = backends.flat().filter(({ name }) => /: (?:credentials|account|engine)$/.test(name))
-  const checks = directChecks(report, mayWait ? stopOf : undefined)
+  const checks = directChecks(report, { stopOf, mayWait })
   const boxes = checks.filter((check) => check.name !== 'inventory' || !signIns.some((signIn) => repeats(check, signIn)))
   return [...backends.flat(), ...boxes, ...records]
 }

@@ -149,17 +149,21 @@ export const unfinishedLeases = ({ context }: DirectRuntime): Promise<Pick<Lease
       .execute(),
   )
 
-/**
- * The hold, freeze or stop that would block the lease's removal, or null.
- * @param members the other members of its group, as `provider/location/native-id`
- */
+interface BlockOptions {
+  /** The other members of its group, as `provider/location/native-id`. */
+  members?: readonly string[]
+  /** Ignores the holds that run out by this time, in ms. */
+  notBefore?: number
+}
+
+/** The hold, freeze or stop that would block the lease's removal, or null. */
 export const deletionBlock = async (
   { context }: DirectRuntime,
   { lease, instance, attempt }: LeaseRecord,
-  members: readonly string[] = [],
+  { members = [], notBefore = 0 }: BlockOptions = {},
 ): Promise<string | null> => {
-  const now = await context.store.now()
-  const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
+  const at = Math.max(await context.store.now(), notBefore)
+  const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, at))
   const own = attempt.native_id === null ? [] : [resourceKey(lease.provider, attempt.location, attempt.native_id)]
   const target = {
     instanceId: lease.instance_id,

@@ -1,6 +1,6 @@
 /** A direct lease as it is now. Without a coordinator, nothing updates its rows between commands. */
 import { withDeadline } from '../../lib/deadline.ts'
-import { isoOrNull } from '../../lib/iso-time.ts'
+import { iso } from '../../lib/iso-time.ts'
 import { automaticAt } from '../../model/direct/auto-cleanup.ts'
 import { isReady } from '../../model/direct/claim-file.ts'
 import { surelyReached } from '../../model/direct/time.ts'
@@ -40,8 +40,9 @@ const withExpiry = async (runtime: DirectRuntime, lease: LeaseView): Promise<Lea
   )
   const state = (await reading.catch(() => null)) ?? 'unknown'
   const box = state === 'lost' ? 'stopped' : state
-  const isBlocked = (await deletionBlock(runtime, record)) !== null
-  const cleanupAt = isBlocked ? null : isoOrNull(await cleanupAtOf(runtime, record))
+  const dueAt = await cleanupAtOf(runtime, record)
+  const isDeletable = dueAt !== null && (await deletionBlock(runtime, record, { notBefore: dueAt })) === null
+  const cleanupAt = isDeletable ? iso(dueAt) : null
   const isHeld = (await holdOn(runtime.context, record)) !== null
   const wakes = canWake(lease, { hasName: record.lease.reuse_key !== null, isHeld, isLost: state === 'lost' })
   return { ...lease, expired: { box, cleanupAt, wakes } }

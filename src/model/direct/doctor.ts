@@ -9,7 +9,7 @@ interface Topic {
   trouble: (row: CleanupRow) => string | null
   fine: string
   remedy: string
-  /** Replaces a remedy that names `cleanup`, which would also delete the boxes that still wait. */
+  /** Replaces a remedy that names `cleanup`, which would skip a held box, and delete the boxes that still wait. */
   remedyByStop?: (stop: string, row: CleanupRow) => string
 }
 
@@ -49,7 +49,7 @@ const topics: readonly Topic[] = [
     level: 'warning',
     trouble: (row) => (row.action === 'delete' || row.reason === 'held' ? row.why : null),
     fine: 'none found',
-    remedy: 'run "leasehold cleanup" to delete those not protected by a hold or freeze',
+    remedy: 'run "leasehold cleanup" to delete it',
     remedyByStop: (stop, { reason }) => `${reason === 'held' ? 'once the block is lifted, run' : 'run'} "${stop}" to delete it`,
   },
   {
@@ -62,11 +62,15 @@ const topics: readonly Topic[] = [
   },
 ]
 
-/**
- * One check for each problem of each box, so that none hides another. An empty result is only ok if everything could be read.
- * @param stopOf the command that deletes one box. It is given while any box still waits
- */
-export const directChecks = ({ decisions, problems }: CleanupReport, stopOf?: (leaseID: string) => string): DoctorCheck[] => {
+interface AdviceFacts {
+  /** The command that deletes one box. */
+  stopOf: (leaseID: string) => string
+  /** An expired box may still be waiting. */
+  mayWait: boolean
+}
+
+/** One check for each problem of each box, so that none hides another. An empty result is only ok if everything could be read. */
+export const directChecks = ({ decisions, problems }: CleanupReport, { stopOf, mayWait }: AdviceFacts): DoctorCheck[] => {
   const gaps = problems.map((message): DoctorCheck => ({
     name: 'inventory',
     level: 'error',
@@ -79,7 +83,8 @@ export const directChecks = ({ decisions, problems }: CleanupReport, stopOf?: (l
     const found = decisions.flatMap((row) => {
       const why = topic.trouble(row)
       const who = [row.leaseID ?? row.cloudID, row.slug && `(${row.slug})`].filter(Boolean).join(' ')
-      const remedy = stopOf && remedyByStop && row.leaseID !== null ? remedyByStop(stopOf(row.leaseID), row) : topic.remedy
+      const needsStop = mayWait || row.reason === 'held'
+      const remedy = needsStop && remedyByStop && row.leaseID !== null ? remedyByStop(stopOf(row.leaseID), row) : topic.remedy
       return why === null ? [] : [{ name, level, message: `${who}: ${why}`, remedy }]
     })
     return found.length > 0 || unseen ? found : [{ name, level: 'ok', message: topic.fine, remedy: null }]

@@ -101,7 +101,7 @@ export interface LeaseView {
   /** Only in direct mode: the lease of this Docker or process box is past its expiry, and stays active until a cleanup. */
   expired?: {
     box: 'stopped' | 'running' | 'unknown'
-    /** From when automatic cleanup may delete it. Null if it is blocked, or left to the user. */
+    /** From when automatic cleanup may delete it. Null if it is blocked indefinitely, or left to the user. */
     cleanupAt: string | null
     /** A run in its work tree, with unchanged options, starts it again. */
     wakes: boolean
