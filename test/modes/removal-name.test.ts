@@ -1,3 +1,5 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { modes, openComputer, slow } from './world.ts'
 
@@ -18,9 +20,28 @@ it.each(modes)("finds a removal by its lease's id or slug, unless two boxes have
   // Neither action applies to a held removal, and each refusal names the one that it found.
   for (const action of ['close drill', 'acknowledge drill --fingerprint 0123456789ab'])
     expect(await cli(`admin removals ${action} --reason early`)).toMatchObject({ status: 1, err: expect.stringContaining(removalID) })
+  expect((await cli(`admin removals close ${removalID} --reason early`)).err).toContain('blocked by hold')
 
   const second = await json('warmup --slug drill')
   await blockDeletion(second.id)
   expect(await cli('admin removals show drill')).toMatchObject({ status: 2, err: expect.stringContaining(second.id) })
   expect((await json(`admin removals show ${first.id}`)).id).toBe(removalID)
+
+  // A reuse name moves to each new box, so it could hide an older removal.
+  await blockDeletion((await json('warmup --reuse cache --slug third')).id)
+  expect(await cli('admin removals show cache')).toMatchObject(missing)
+})
+
+it("closes a kept machine's removal by its slug, and doctor's advice then leads to the remains", slow, async () => {
+  const { root, ok, cli, json, follow } = await openComputer('direct', { provider: 'simulated' })
+  const { id, cloudID } = await json('warmup --slug drill')
+  await ok(`admin simulate set ${cloudID} --tag DoNotDelete=true`)
+  expect((await cli('stop drill')).status).toBe(7)
+  expect(await json('admin removals close drill --reason wanted')).toMatchObject({ state: 'closed', leaseID: id })
+
+  const { remedy } = JSON.parse((await cli('doctor --json')).out).find(({ level }) => level === 'error')
+  expect(await follow({ out: remedy, err: '' }, 'a', id)).toBe('status')
+  expect((await ok(`status ${id}`)).out).toMatch(new RegExp(`not deleted yet +machine ${cloudID}`))
+  rmSync(join(root, /\S+\.json/.exec(remedy)[0].replace('ID', id)))
+  await ok('doctor')
 })

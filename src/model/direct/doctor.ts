@@ -9,6 +9,8 @@ interface Topic {
   trouble: (row: CleanupRow) => string | null
   fine: string
   remedy: string
+  /** Replaces the remedy for some reasons. */
+  remedyByReason?: Partial<Record<CleanupReason, string>>
   /** Replaces a remedy that names `cleanup`, which would skip a held box, and delete the boxes that still wait. */
   remedyByStop?: (stop: string, row: CleanupRow) => string
 }
@@ -43,6 +45,9 @@ const topics: readonly Topic[] = [
     trouble: (row) => (row.reason === 'labels_unreadable' || (row.action === 'report' && row.reason !== 'unclaimed') ? row.why : null),
     fine: 'none found',
     remedy: 'cleanup skips these: check the credentials and "leasehold admin claims show", or release the lease with "leasehold stop"',
+    remedyByReason: {
+      removal_closed: '"leasehold status ID" names the remaining resources, and the claim file is claims/ID.json in the data folder',
+    },
   },
   {
     name: 'overdue boxes',
@@ -84,7 +89,8 @@ export const directChecks = ({ decisions, problems }: CleanupReport, { stopOf, m
       const why = topic.trouble(row)
       const who = [row.leaseID ?? row.cloudID, row.slug && `(${row.slug})`].filter(Boolean).join(' ')
       const needsStop = mayWait || row.reason === 'held'
-      const remedy = needsStop && remedyByStop && row.leaseID !== null ? remedyByStop(stopOf(row.leaseID), row) : topic.remedy
+      const usual = topic.remedyByReason?.[row.reason] ?? topic.remedy
+      const remedy = needsStop && remedyByStop && row.leaseID !== null ? remedyByStop(stopOf(row.leaseID), row) : usual
       return why === null ? [] : [{ name, level, message: `${who}: ${why}`, remedy }]
     })
     return found.length > 0 || unseen ? found : [{ name, level: 'ok', message: topic.fine, remedy: null }]

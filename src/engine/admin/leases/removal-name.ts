@@ -5,7 +5,12 @@ import { unfinishedRemovalsOf } from '../../../store/removals.ts'
 import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { resolveLease } from '../../leases/name.ts'
-import { removalNotFound } from './removals.ts'
+
+const noOpenRemoval = (key: string): LeaseholdError =>
+  new LeaseholdError(
+    'not_found',
+    `no open removal was found for "${key}" with this token. A slug means only its newest lease; use an id from "leasehold admin removals list"`,
+  )
 
 /**
  * The id of the lease's only unfinished removal. The id of a removal or a box record is returned unchanged.
@@ -16,9 +21,9 @@ export const resolveRemoval = async ({ store }: EngineContext, actor: Actor, key
   requireFull(actor)
   const now = await store.now()
   const ids = await store.read(async (session) => {
-    // As for a hold, a slug is refused while two boxes have it.
-    const lease = await resolveLease(session, actor, key, now, 'hold').catch((error: unknown) => {
-      throw error instanceof LeaseholdError && error.code === 'not_found' ? removalNotFound(key) : error
+    // As for a discard, a slug is refused while two boxes have it, and is never a reuse name.
+    const lease = await resolveLease(session, actor, key, now, 'discard').catch((error: unknown) => {
+      throw error instanceof LeaseholdError && error.code === 'not_found' ? noOpenRemoval(key) : error
     })
     const attempts = await attemptsOf(session, [lease.instance_id])
     const attemptIds = attempts.map(({ id }) => id)
@@ -27,7 +32,7 @@ export const resolveRemoval = async ({ store }: EngineContext, actor: Actor, key
     return removals.filter((row) => row.lease_id === lease.id).map(({ id }) => id)
   })
   const [id, another] = ids
-  if (id === undefined) throw removalNotFound(key)
+  if (id === undefined) throw noOpenRemoval(key)
   if (another !== undefined) throw new LeaseholdError('ambiguous_name', `"${key}" may mean ${ids.join(' or ')}: specify the removal by id`)
   return id
 }

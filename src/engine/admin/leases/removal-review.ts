@@ -153,7 +153,8 @@ const requireIdle = async (tx: Tx, row: RemovalRow, account: 'reached' | 'out-of
   if (canWithdraw({ cause: row.cause, state: row.state, startedAt: row.started_at, heldBy: row.held_by })) return
   if (refusalOf(row) === 'protected') return
   if (row.state === 'gave-up' || isInOtherAccount(row) || (!isOverRemoval(row.state) && (row.due_at === null || left))) return
-  const why = isOverRemoval(row.state) ? `is ${row.state}` : 'is still being retried'
+  const whyOpen = row.held_by === null ? 'is still being retried' : `resumes once it is no longer blocked by ${row.held_by}`
+  const why = isOverRemoval(row.state) ? `is ${row.state}` : whyOpen
   throw new LeaseholdError(
     'removal_not_stopped',
     `removal ${row.id} ${why}. A removal can be closed if its retries are exhausted, its ownership evidence conflicts, its account cannot be read, its credentials reach another account, something at the provider keeps it or it needs manual review; a sweep's removal also while it is blocked or has made no call`,
