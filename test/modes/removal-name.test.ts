@@ -38,6 +38,7 @@ it("closes a kept machine's removal by its slug, and doctor's advice then leads 
   await ok(`admin simulate set ${cloudID} --tag DoNotDelete=true`)
   expect((await cli('stop drill')).status).toBe(7)
   expect(await json('admin removals close drill --reason wanted')).toMatchObject({ state: 'closed', leaseID: id })
+  expect((await cli(`admin removals show ${id}`)).status).toBe(4)
 
   const { remedy } = JSON.parse((await cli('doctor --json')).out).find(({ level }) => level === 'error')
   expect(await follow({ out: remedy, err: '' }, 'a', id)).toBe('status')

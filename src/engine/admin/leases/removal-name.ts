@@ -1,7 +1,7 @@
 /** Resolves the name of a removal, which may be its lease's id or slug. */
 import { LeaseholdError } from '../../../model/errors.ts'
-import { attemptsOf } from '../../../store/attempts.ts'
-import { unfinishedRemovalsOf } from '../../../store/removals.ts'
+import { isOverRemoval } from '../../../model/removal/state.ts'
+import { removalsOfLeases } from '../../../store/removals.ts'
 import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { resolveLease } from '../../leases/name.ts'
@@ -25,11 +25,8 @@ export const resolveRemoval = async ({ store }: EngineContext, actor: Actor, key
     const lease = await resolveLease(session, actor, key, now, 'discard').catch((error: unknown) => {
       throw error instanceof LeaseholdError && error.code === 'not_found' ? noOpenRemoval(key) : error
     })
-    const attempts = await attemptsOf(session, [lease.instance_id])
-    const attemptIds = attempts.map(({ id }) => id)
-    const removals = await unfinishedRemovalsOf(session, attemptIds)
-    // A pool's box serves several leases in turn.
-    return removals.filter((row) => row.lease_id === lease.id).map(({ id }) => id)
+    const removals = await removalsOfLeases(session, [lease.id])
+    return removals.filter(({ state }) => !isOverRemoval(state)).map(({ id }) => id)
   })
   const [id, another] = ids
   if (id === undefined) throw noOpenRemoval(key)
