@@ -1,6 +1,6 @@
 /** `leasehold hold add|list|remove`: protects resources from deletion, with a reason and an end time. */
 import type { Command } from 'commander'
-import { claimedLease } from '../box/lease/get.ts'
+import { claimedLease, getLease } from '../box/lease/get.ts'
 import { ApiError } from '../client/errors.ts'
 import { holdAmong } from '../model/removal/blocks.ts'
 import { resourceKey } from '../model/removal/identity.ts'
@@ -76,11 +76,17 @@ const isUnder = (hold: HoldView, lease: LeaseView): boolean => {
   return holdAmong([{ ...hold, targetId: hold.targetID }], targets) !== undefined
 }
 
+/** A list asks the provider about every expired box, so a hold on a lease reads only that lease. */
+const leasesUnder = async (client: Client, hold: HoldView): Promise<LeaseView[]> => {
+  if (hold.targetType === 'lease') return [await getLease(client, hold.targetID)]
+  const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { state: 'active', limit: 500 } })
+  return leases.filter((lease) => isUnder(hold, lease))
+}
+
 /** Says when the hold's expired boxes may be deleted. The hold is removed by now, so a failed read is only a warning. */
 const warnOfCleanup = async (cli: Cli, client: Client, hold: HoldView): Promise<void> => {
   try {
-    const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { state: 'active', limit: 500 } })
-    for (const { id, expired } of leases.filter((lease) => isUnder(hold, lease))) {
+    for (const { id, expired } of await leasesUnder(client, hold)) {
       if (!expired?.cleanupAt) continue
       const when = Date.parse(expired.cleanupAt) > cli.io.now() ? `after ${expired.cleanupAt}` : 'at the next run'
       cli.warn(

@@ -104,6 +104,7 @@ withOwnDocker('a box that still waits', () =>
       for (const [type, target] of Object.entries(targets))
         expect(await addAndRemove(target, type), type).toContain((await json(`status ${id}`)).expired.cleanupAt)
       expect(await addAndRemove(other.id, 'lease')).not.toContain(id)
+      expect(await addAndRemove(other.instanceID, 'instance')).not.toContain(id)
     })
 
     it("is deleted by doctor's advice after a blocked stop, once the hold is removed", async () => {
