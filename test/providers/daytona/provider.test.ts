@@ -61,7 +61,7 @@ describe('create', () => {
   })
 
   it('finds its earlier sandbox behind a quota error, and otherwise tries elsewhere', async () => {
-    daytona.quota = 1
+    daytona.quotas.cpu = 1
     const request = createRequest(provider, config)
     const restore = daytona.inject(({ method }) => method === 'POST' && 'lose-answer')
     expect(await provider.create(request, context())).toMatchObject({ kind: 'uncertain' })

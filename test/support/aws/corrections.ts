@@ -1,6 +1,20 @@
 /** One region of one moto account, corrected where moto 5.1.22 differs from EC2's documentation. */
 import { hex } from '../../../src/lib/ids.ts'
-import { errorReply, filtersOf, itemsOf, listOf, reply, tagParams, tagSet, tagsAt, tagsFor, textOf, type Reply } from './query.ts'
+import { overQuota, type Quotas } from './quotas.ts'
+import {
+  errorReply,
+  filtersOf,
+  itemsOf,
+  listOf,
+  reply,
+  tagParams,
+  tagSet,
+  tagsAt,
+  tagsFor,
+  textOf,
+  type Reply,
+  type Send,
+} from './query.ts'
 
 export interface Launched {
   id: string
@@ -13,9 +27,7 @@ export interface Launched {
   spot?: { id: string; tags: Record<string, string>; cancelled: boolean }
 }
 
-type Send = (params: URLSearchParams) => Promise<Reply>
-
-export const correctedRegion = (region: string, moto: Send, instances: Map<string, Launched>): Send => {
+export const correctedRegion = (region: string, moto: Send, instances: Map<string, Launched>, quotas: Quotas): Send => {
   const call = (Action: string, rest: Record<string, string> = {}) => moto(new URLSearchParams({ Action, Version: '2016-11-15', ...rest }))
   const tokens = new Map<string, { request: string; answer: Reply }>()
   const here = (): Launched[] => [...instances.values()].filter((one) => one.region === region)
@@ -43,7 +55,7 @@ export const correctedRegion = (region: string, moto: Send, instances: Map<strin
       const keys = Object.keys(tags)
       if (userData.length > 16_384 || keys.length > 50 || keys.some((key) => !/^[\w+=,.@:-]{1,127}$/.test(key) || tags[key].length > 256))
         return errorReply('', 400, 'InvalidParameterValue', 'the user data or the tags exceed a limit')
-      const made = await moto(params)
+      const made = (await overQuota(params, quotas, moto)) ?? (await moto(params))
       if (made.status !== 200) return made
       const id = textOf(made.body, 'instanceId') ?? ''
       const launched: Launched = { id, region, userData: userData.toString(), tags, request: params, terminated: false }
@@ -57,6 +69,7 @@ export const correctedRegion = (region: string, moto: Send, instances: Map<strin
       tokens.set(token, { request: String(params), answer })
       return answer
     },
+    AllocateAddress: async (params) => (await overQuota(params, quotas, moto)) ?? moto(params),
     // moto has no client-token filter.
     async DescribeInstances(params) {
       const wanted = filtersOf(params).get('client-token')

@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers'
 import { correctedRegion, type Launched } from './corrections.ts'
 import { isolated } from './moto.ts'
 import { errorReply, itemsOf, textOf, type Reply } from './query.ts'
+import { defaultQuotas, type Quotas } from './quotas.ts'
 
 export interface Call {
   action: string
@@ -31,6 +32,11 @@ export interface AwsProxy {
   onLaunch: (instance: Launched) => void | Promise<void>
   /** Set before the first request to leave moto uncorrected. Addresses are still replaced. */
   isPlain: boolean
+  quotas: Quotas
+  /** Applies AWS's default quotas. */
+  useNewAccount(): void
+  /** The most instances that were not terminated at one time, in all regions. */
+  peakMachines(): number
   /** Returns a function that removes the fault. */
   inject(fault: Fault): () => void
   /** Refuses the matching actions with an AWS error. */
@@ -53,6 +59,7 @@ export const startAwsProxy = async (motoUrl: string): Promise<AwsProxy> => {
   const [account, other] = [newAccount(), newAccount()]
   const faults = new Set<Fault>()
   const regions = new Map<string, (params: URLSearchParams) => Promise<Reply>>()
+  let peakMachines = 0
   // moto is not thread-safe.
   let queue: Promise<unknown> = Promise.resolve()
 
@@ -75,11 +82,15 @@ export const startAwsProxy = async (motoUrl: string): Promise<AwsProxy> => {
     const id = accessKey === otherAccountKey ? other : account
     const key = `${id} ${region}`
     const plain = (own: URLSearchParams) => toMoto(id, region, own)
-    const send = proxy.isPlain ? plain : (regions.get(key) ?? correctedRegion(region, plain, id === account ? proxy.instances : new Map()))
+    const instances = id === account ? proxy.instances : new Map()
+    const send = proxy.isPlain ? plain : (regions.get(key) ?? correctedRegion(region, plain, instances, proxy.quotas))
     regions.set(key, send)
     const turn = queue.then(async () => {
       const before = proxy.instances.size
-      return { answer: await send(params), launched: [...proxy.instances.values()].slice(before) }
+      const answer = await send(params)
+      const all = [...proxy.instances.values()]
+      peakMachines = Math.max(peakMachines, all.filter(({ terminated }) => !terminated).length)
+      return { answer, launched: all.slice(before) }
     })
     queue = turn.catch(() => {})
     const { answer, launched } = await turn
@@ -120,6 +131,9 @@ export const startAwsProxy = async (motoUrl: string): Promise<AwsProxy> => {
     addressOf: () => '127.0.0.1',
     onLaunch: () => {},
     isPlain: false,
+    quotas: {},
+    useNewAccount: () => void Object.assign(proxy.quotas, defaultQuotas),
+    peakMachines: () => peakMachines,
     inject(fault) {
       faults.add(fault)
       return () => void faults.delete(fault)

@@ -4,6 +4,8 @@ export interface Reply {
   body: string
 }
 
+export type Send = (params: URLSearchParams) => Promise<Reply>
+
 const entities = { '&': '&amp;', '<': '&lt;', '>': '&gt;' }
 export const escaped = (text: string): string => text.replace(/[&<>]/g, (one) => entities[one])
 

@@ -20,6 +20,11 @@ const families = {
   Standard_D2as_v7: 'StandardDasv7Family',
   Standard_D2als_v7: 'StandardDalsv7Family',
 }
+const vCpusOf = (size) => Number(/\d+/.exec(size)[0])
+const quotaTitles = { cores: 'Total Regional Cores', lowPriorityCores: 'LowPriorityCores' }
+/** A spot VM counts against one regional quota. Any other counts against its family's and the region's. */
+const quotasOf = ({ properties }) =>
+  properties.priority === 'Spot' ? ['lowPriorityCores'] : [families[properties.hardwareProfile.vmSize], 'cores']
 const guidKeys = { virtualMachines: 'vmId', disks: 'uniqueId' }
 
 export const fakeArm = () => {
@@ -45,8 +50,15 @@ export const fakeArm = () => {
     subscriptions: [{ subscriptionId: subscription, displayName: 'Test', state: 'Enabled' }],
     /** The key that Azure Policy requires on every new resource and resource group. */
     requiredTag: undefined,
-    /** The vCPU limit of each family; the default is 10. */
+    /** Limits in each region: `cores`, `lowPriorityCores`, a family's vCPUs, or `publicIPAddresses`. */
     quotas: {},
+    hasSpot: true,
+    peakMachines: 0,
+    /** A free trial. */
+    useNewAccount() {
+      const vCpus = Object.fromEntries(['cores', ...Object.values(families)].map((name) => [name, 4]))
+      Object.assign(fake, { quotas: { ...vCpus, lowPriorityCores: 0, publicIPAddresses: 3 }, hasSpot: false, nicReservedMs: 180_000 })
+    },
     /** Sizes that the subscription may not use. */
     restricted: [],
     /** By size. */
@@ -63,6 +75,25 @@ export const fakeArm = () => {
   const get = (id) => resources.get(lower(id))
   const nicsOf = (vm) => vm.properties.networkProfile.networkInterfaces.map(({ id }) => get(id))
   const addressesOf = (nic) => nic.properties.ipConfigurations.flatMap(({ properties }) => get(properties.publicIPAddress?.id) ?? [])
+
+  const allOf = (type, location) =>
+    [...resources.values()].filter((one) => last(one.type) === type && (location === undefined || one.location === location))
+  /** A VM counts in every state, until it is deleted. */
+  const usageOf = (quota, location) =>
+    allOf('virtualMachines', location)
+      .filter((vm) => quotasOf(vm).includes(quota))
+      .reduce((sum, vm) => sum + vCpusOf(vm.properties.hardwareProfile.vmSize), 0)
+  const overQuota = (vm) => {
+    const required = vCpusOf(vm.properties.hardwareProfile.vmSize)
+    const full = quotasOf(vm).find((name) => name in fake.quotas && usageOf(name, vm.location) + required > fake.quotas[name])
+    if (!full) return undefined
+    const usage = usageOf(full, vm.location)
+    const figures = `Current Limit: ${fake.quotas[full]}, Current Usage: ${usage}, Additional Required: ${required}`
+    const details = `Deployment Model: Resource Manager, Location: ${vm.location}, ${figures}, (Minimum) New Limit Required: ${usage + required}`
+    const title = quotaTitles[full] ?? `${full} Cores`
+    const message = `Operation could not be completed as it results in exceeding approved ${title} quota. Additional details - ${details}.`
+    return refusal(409, 'OperationNotAllowed', message)
+  }
 
   /** Azure releases what a resource uses before the resource itself disappears. */
   const detach = (resource) => {
@@ -113,8 +144,10 @@ export const fakeArm = () => {
     for (const nic of networkProfile.networkInterfaces) reservedUntil.set(lower(nic.id), Date.now() + fake.nicReservedMs)
     if (fake.restricted.includes(hardwareProfile.vmSize))
       return refusal(409, 'SkuNotAvailable', `The requested VM size ${hardwareProfile.vmSize} is currently not available.`)
-    if (fake.quotas[families[hardwareProfile.vmSize]] === 0)
-      return refusal(409, 'OperationNotAllowed', 'Operation could not be completed as it results in exceeding approved Cores quota.')
+    if (body.properties.priority === 'Spot' && !fake.hasSpot)
+      return refusal(400, 'AzureSpotFeatureNotEnabledForSubscription', 'Subscription not enabled with Azure Spot feature.')
+    const exceeded = overQuota(body)
+    if (exceeded) return exceeded
     if (needsNvme(hardwareProfile.vmSize) && offer === 'UbuntuServer')
       return refusal(400, 'InvalidParameter', 'This size cannot boot the image.', { target: 'vmSize' })
     if (publisher === 'vendor' ? body.plan?.product !== offer || body.plan.name !== sku : body.plan)
@@ -124,6 +157,7 @@ export const fakeArm = () => {
     if (refused) return refused
     const { customData = '', ...profile } = osProfile
     const vm = store(id, { ...body, properties: { ...body.properties, osProfile: profile } }, 'Creating')
+    fake.peakMachines = Math.max(fake.peakMachines, allOf('virtualMachines').length)
     fake.launches.set(vm.name, {
       count: (fake.launches.get(vm.name)?.count ?? 0) + 1,
       userData: Buffer.from(customData, 'base64').toString(),
@@ -168,6 +202,13 @@ export const fakeArm = () => {
     if (!regions.includes(body.location)) return refusal(400, 'LocationNotAvailableForResourceType')
     if (id.includes('/virtualMachines/')) return putVm(origin, id, body)
     if (id.includes('/networkInterfaces/')) return putNic(id, body)
+    const most = fake.quotas.publicIPAddresses ?? Infinity
+    if (id.includes('/publicIPAddresses/') && allOf('publicIPAddresses', body.location).length >= most)
+      return refusal(
+        400,
+        'PublicIPCountLimitReached',
+        `Cannot create more than ${most} public IP addresses for this subscription in this region.`,
+      )
     const resource = store(id, body, 'Updating')
     const accepted = structuredClone(resource)
     const done = { provisioningState: 'Succeeded', ...(id.includes('/publicIPAddresses/') ? { ipAddress: '127.0.0.1' } : {}) }
@@ -229,7 +270,12 @@ export const fakeArm = () => {
   }
 
   const aboutSubscription = (path) => {
-    const usage = (value) => ({ name: { value }, currentValue: 0, limit: fake.quotas[value] ?? 10, unit: 'Count' })
+    const usage = (value) => ({
+      name: { value },
+      currentValue: usageOf(value, last(parent(path))),
+      limit: fake.quotas[value] ?? 10_000,
+      unit: 'Count',
+    })
     const sku = ([name, family]) => {
       const restrictions = fake.restricted.includes(name) ? [{ type: 'Location', reasonCode: 'NotAvailableForSubscription' }] : []
       if (fake.closedZones[name]) restrictions.push({ type: 'Zone', restrictionInfo: { zones: fake.closedZones[name] } })

@@ -96,6 +96,8 @@ export const startAzure = async ({ tls = false } = {}) => {
     tlsUrl,
     cert,
     guestVm: undefined,
+    useNewAccount: () => fake.useNewAccount(),
+    peakMachines: () => fake.peakMachines,
     settings: { endpoint: url, metadataUrl: url, visibilitySeconds: 0, pollMilliseconds: 8 },
     /** For a child process: a service principal of the loopback authority. */
     env: {

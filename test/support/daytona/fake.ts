@@ -15,13 +15,25 @@ export const refusal = (status, message, headers = {}) => ({
 const ok = (body) => ({ status: 200, body })
 const inMinutes = (minutes) => new Date(Date.now() + minutes * 60_000).toISOString()
 const deletionFailed = ({ state, desiredState }) => state === 'error' && desiredState === 'destroyed'
-const snapshots = ['daytona-small', 'daytona-medium', 'daytona-large', 'daytona-gpu']
+const small = { cpu: 1, memory: 1, disk: 3 }
+const snapshots = new Map([
+  ['daytona-small', small],
+  ['daytona-medium', { cpu: 2, memory: 4, disk: 8 }],
+  ['daytona-large', { cpu: 4, memory: 8, disk: 10 }],
+  ['daytona-gpu', small],
+])
+const sizeOf = ({ snapshot, cpu = small.cpu, memory = small.memory, disk = small.disk }) => snapshots.get(snapshot) ?? { cpu, memory, disk }
+/** A sandbox at rest takes only disk. One that has failed, is archived or is being deleted takes nothing. */
+const takes = (resource, { state }) =>
+  !['error', 'build_failed', 'archived', 'destroying', 'destroyed'].includes(state) &&
+  (resource === 'disk' || !['stopped', 'paused', 'archiving'].includes(state))
 
 export const startDaytona = async () => {
   const sandboxes = new Map()
   const index = new Map()
   const faults = new Set()
   let unpublished = null
+  let peakMachines = 0
 
   const publish = (id) => {
     const copy = structuredClone(sandboxes.get(id))
@@ -32,7 +44,7 @@ export const startDaytona = async () => {
   }
   const change = (sandbox, changes) => (Object.assign(sandbox, changes), publish(sandbox.id), sandbox)
   const drop = ({ id }) => (sandboxes.delete(id), publish(id))
-  const launch = ({ name, labels = {}, target = 'us', ttlMinutes = 0, cpu = 1, memory = 1, disk = 3, snapshot, env = {} }) => {
+  const launch = ({ name, labels = {}, target = 'us', ttlMinutes = 0, snapshot, env = {}, ...size }) => {
     const sandbox = {
       id: randomUUID(),
       organizationId,
@@ -40,30 +52,38 @@ export const startDaytona = async () => {
       labels,
       target,
       snapshot,
-      cpu,
-      memory,
-      disk,
+      ...sizeOf({ snapshot, ...size }),
       gpu: 0,
       user: 'daytona',
       env,
     }
     sandboxes.set(sandbox.id, sandbox)
+    peakMachines = Math.max(peakMachines, sandboxes.size)
     const access = { public: false, networkBlockAll: false, toolboxProxyUrl: endpoint.replace(/api$/, 'toolbox') }
     const times = { createdAt: inMinutes(0), autoDestroyAt: ttlMinutes ? inMinutes(ttlMinutes) : undefined }
     return change(sandbox, { ...access, ...times, state: 'started', desiredState: 'started' })
   }
 
+  const overQuota = (body) => {
+    const inRegion = [...sandboxes.values()].filter(({ target }) => target === body.target)
+    const usageOf = (resource) => inRegion.reduce((sum, one) => sum + (takes(resource, one) ? one[resource] : 0), 0)
+    const full = Object.keys(fake.quotas).find((resource) => usageOf(resource) + sizeOf(body)[resource] > fake.quotas[resource])
+    if (!full) return undefined
+    const [name, unit] = full === 'cpu' ? ['CPU', ''] : [full, 'GiB']
+    return refusal(400, `Total ${name} limit exceeded. Maximum allowed: ${fake.quotas[full]}${unit}.`)
+  }
   const create = async (body) => {
     if (!['us', 'eu'].includes(body.target)) return refusal(404, 'Region not found')
     if (body.target === fake.regionWithoutQuota) return refusal(403, `Region ${body.target} is not available to the organization`)
     if (body.snapshot && (body.cpu || body.memory || body.disk))
       return refusal(400, 'Cannot specify Sandbox resources when using a snapshot')
-    if (body.snapshot && !snapshots.includes(body.snapshot)) return refusal(400, `Snapshot ${body.snapshot} not found.`)
+    if (body.snapshot && !snapshots.has(body.snapshot)) return refusal(400, `Snapshot ${body.snapshot} not found.`)
     if (body.snapshot === 'daytona-gpu' && body.autoDeleteInterval !== 0)
       return refusal(400, 'GPU sandboxes must be ephemeral - set autoDeleteInterval to 0')
     if (body.target === fake.ephemeralRegion && body.autoDeleteInterval !== 0)
       return refusal(400, 'Only ephemeral sandboxes are permitted in this region')
-    if (sandboxes.size >= fake.quota) return refusal(400, `Total CPU limit exceeded. Maximum allowed: ${fake.quota}.`)
+    const exceeded = overQuota(body)
+    if (exceeded) return exceeded
     if ([...sandboxes.values()].some(({ name }) => name === body.name)) return refusal(409, `Sandbox with name ${body.name} already exists`)
     const sandbox = launch(body)
     fake.created++
@@ -105,7 +125,7 @@ export const startDaytona = async () => {
     // Reserved for the SSH gateway.
     if (path === '/sandbox/ssh-access/validate') return refusal(403, 'Invalid authentication context')
     if (collection === 'snapshots')
-      return snapshots.includes(key) ? ok({ state: 'active', cpu: 1, mem: 1, disk: 3 }) : refusal(404, `Snapshot ${key} not found`)
+      return snapshots.has(key) ? ok({ state: 'active', cpu: 1, mem: 1, disk: 3 }) : refusal(404, `Snapshot ${key} not found`)
     if (collection === 'toolbox' && `${method} ${action}/${value}` === 'POST process/execute' && sandboxes.get(key)?.state === 'started')
       return ok({ exitCode: 0, result: fake.onExecute?.(sandboxes.get(key), body.command) ?? '' })
     if (collection !== 'sandbox') return refusal(404, `Cannot ${method} ${path}`)
@@ -144,7 +164,11 @@ export const startDaytona = async () => {
     gateway: { port: 22, hostKeys: ['ssh-ed25519 AAAAdummy'] },
     created: 0,
     lagMs: 0,
-    quota: Infinity,
+    /** Limits in each region: `cpu`, and `memory` and `disk` in GiB. */
+    quotas: {},
+    /** Tier 1. */
+    useNewAccount: () => void Object.assign(fake.quotas, { cpu: 10, memory: 10, disk: 30 }),
+    peakMachines: () => peakMachines,
     ephemeralRegion: null,
     regionWithoutQuota: null,
     longestMinutes: Infinity,

@@ -30,6 +30,19 @@ const fingerprint = () => randomBytes(9).toString('base64url')
 const badLabel = (labels = {}) =>
   Object.entries(labels).find(([key, value]) => !/^[a-z][a-z0-9_-]{0,62}$/.test(key) || !/^[a-z0-9_-]{0,63}$/.test(value))
 
+const regionOf = (zone) => last(zone).slice(0, -2)
+/** What an instance takes of each quota. A stopped one releases its vCPUs and its ephemeral address. */
+const demandOf = ({ machineType = '', networkInterfaces = [], status }) => {
+  if (status === 'TERMINATED') return { INSTANCES: 1 }
+  const [, family = '', count = 2] = /^(\w+)-(?:\w+-(\d+))?/.exec(last(machineType)) ?? []
+  return {
+    INSTANCES: 1,
+    [/^(?:e2|n1)$/.test(family) ? 'CPUS' : `${family.toUpperCase()}_CPUS`]: Number(count),
+    CPUS_ALL_REGIONS: Number(count),
+    IN_USE_ADDRESSES: networkInterfaces.flatMap(({ accessConfigs = [] }) => accessConfigs).length,
+  }
+}
+
 const matcher = (filter) => {
   if (!filter) return () => true
   const [, key, value] = /^labels\.(\w+)(?::\*| = "(.*)")$/.exec(filter) ?? []
@@ -45,6 +58,7 @@ export const fakeCompute = (origin = 'https://www.googleapis.com') => {
   const stores = { instances, disks }
   let serial = 0n
   const newId = () => String(2n ** 62n + ++serial)
+  let peakMachines = 0
   const fake = {
     instances,
     disks,
@@ -62,7 +76,30 @@ export const fakeCompute = (origin = 'https://www.googleapis.com') => {
     networks: new Set(['default']),
     /** Limits by metric, the same in every region. */
     quotas: { CPUS: 24, N2D_CPUS: 24, INSTANCES: 24, IN_USE_ADDRESSES: 8, SSD_TOTAL_GB: 500 },
+    /** Whether instances count against `quotas`. */
+    countsUsage: false,
+    /** A free trial. */
+    useNewAccount() {
+      fake.countsUsage = true
+      Object.assign(fake.quotas, { CPUS: 8, N2D_CPUS: 8, CPUS_ALL_REGIONS: 12, IN_USE_ADDRESSES: 4 })
+    },
+    peakMachines: () => peakMachines,
   }
+
+  const isGlobal = (metric) => metric === 'CPUS_ALL_REGIONS'
+  const usageOf = (metric, region) =>
+    [...instances.values()]
+      .filter((one) => fake.countsUsage && (isGlobal(metric) || regionOf(one.zone) === region))
+      .reduce((sum, one) => sum + (demandOf(one)[metric] ?? 0), 0)
+  const overQuota = (region, body) => {
+    const exceeds = ([metric, amount]) => usageOf(metric, region) + amount > (fake.quotas[metric] ?? Infinity)
+    const [metric] = Object.entries(demandOf(body)).find(exceeds) ?? []
+    if (!fake.countsUsage || !metric) return undefined
+    const where = isGlobal(metric) ? 'globally' : `in region ${region}`
+    return refusal(403, 'quotaExceeded', `Quota '${metric}' exceeded.  Limit: ${fake.quotas[metric]}.0 ${where}.`)
+  }
+  const quotasIn = (region) =>
+    Object.entries(fake.quotas).flatMap(([metric, limit]) => (isGlobal(metric) ? [] : [{ metric, limit, usage: usageOf(metric, region) }]))
 
   const operation = (type, zone, target, finish, undo = () => {}) => {
     const name = `operation-${newId()}`
@@ -126,6 +163,7 @@ export const fakeCompute = (origin = 'https://www.googleapis.com') => {
       ...rest,
       source: put('disks', zone, { name: diskName, labels, description, status: 'READY', users: [instance.selfLink] }).selfLink,
     }))
+    peakMachines = Math.max(peakMachines, instances.size)
     return instance
   }
 
@@ -155,6 +193,8 @@ export const fakeCompute = (origin = 'https://www.googleapis.com') => {
     const violated = [...fake.constraints].find((name) => violations[name])
     if (violated) return refusal(412, 'conditionNotMet', `Constraint constraints/compute.${violated} violated for project ${root}.`)
     if (lookUp('instances', zone, body.name)) return refusal(409, 'alreadyExists', `The resource '${body.name}' already exists`)
+    const exceeded = overQuota(regionOf(zone), body)
+    if (exceeded) return exceeded
     const instance = Object.assign(add(zone, body), { status: 'PROVISIONING' })
     fake.created++
     return operation(
@@ -229,8 +269,7 @@ export const fakeCompute = (origin = 'https://www.googleapis.com') => {
     if (id !== project) return notFound(`projects/${id}`)
     if (area === 'aggregated') return aggregated(parts[0], query)
     if (area === 'zones' && parts.length === 0) return ok({ kind: 'compute#zoneList', items: zones.map(zoneOf) })
-    if (area === 'regions' && parts.length === 1)
-      return ok({ kind: 'compute#region', quotas: Object.entries(fake.quotas).map(([metric, limit]) => ({ metric, limit, usage: 0 })) })
+    if (area === 'regions' && parts.length === 1) return ok({ kind: 'compute#region', quotas: quotasIn(parts[0]) })
     if (parts.at(-2)?.endsWith('networks')) return fake.networks.has(parts.at(-1)) ? ok({ kind: 'compute#network' }) : notFound(path)
     const zone = area === 'zones' ? parts.shift() : null
     const [collection, key, verb] = parts

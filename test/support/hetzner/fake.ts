@@ -113,7 +113,15 @@ export const fakeProject = () => {
         dns_ptr: type === 'ipv4' ? '' : [],
       }
     }
+    fake.peakMachines = Math.max(fake.peakMachines, held.servers.size)
     return server
+  }
+  /** A server counts in every state, and so does a primary IP of either version, assigned or not. */
+  const overLimit = (path, more) => {
+    if (held[path].size + more <= fake.limits[path]) return undefined
+    const [message, name] =
+      path === 'servers' ? ['server limit exceeded', 'server_limit'] : ['Primary IP limit exceeded', 'primary_ip_limit']
+    return refusal(403, 'resource_limit_exceeded', message, { limits: [{ name }] })
   }
   const createServer = (body) => {
     if (!pick(types, body.server_type)) return invalid('server_type', 'unknown server type')
@@ -123,6 +131,9 @@ export const fakeProject = () => {
     const { ssh_keys: keys = [], firewalls = [] } = body
     if (keys.some((key) => !pick([...held.ssh_keys.values()], key)) || firewalls.some(({ firewall }) => !held.firewalls.has(firewall)))
       return refusal(404, 'not_found')
+    const newIps = ['ipv4', 'ipv6'].filter((type) => body.public_net?.[`enable_${type}`] !== false && !body.public_net?.[type])
+    const exceeded = overLimit('servers', 1) ?? overLimit('primary_ips', newIps.length)
+    if (exceeded) return exceeded
     const server = Object.assign(launch(body), { status: 'initializing' })
     fake.created++
     const action = act('create_server', server, () => (server.status = 'off'))
@@ -135,7 +146,8 @@ export const fakeProject = () => {
       return invalid('labels', 'invalid label')
     if (isTaken('name') || isTaken('public_key')) return refusal(409, 'uniqueness_error')
     if (path === 'servers') return createServer(body)
-    if (path === 'primary_ips') return { status: 201, body: { primary_ip: newIp({ ...body, location: pick(locations, body.location) }) } }
+    if (path === 'primary_ips')
+      return overLimit(path, 1) ?? { status: 201, body: { primary_ip: newIp({ ...body, location: pick(locations, body.location) }) } }
     const rules = (body.rules ?? []).map((rule) => ({ destination_ips: [], ...rule }))
     const more = path === 'firewalls' ? { rules, applied_to: [] } : { fingerprint: `${lastId}` }
     return { status: 201, body: { [path.slice(0, -1)]: add(path, { ...body, ...more }) } }
@@ -194,6 +206,8 @@ export const fakeProject = () => {
     /** A server reads as missing as soon as its delete action starts, and its addresses remain until that ends. */
     hidesDeleting: false,
     soldOut: [],
+    limits: { servers: Infinity, primary_ips: Infinity },
+    peakMachines: 0,
     pageSize: 50,
     hasTotals: true,
     created: 0,

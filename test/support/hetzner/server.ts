@@ -37,6 +37,8 @@ export const startHetzner = async () => {
     tokens: new Map([[token, fake]]),
     calls: [],
     onCreate: undefined,
+    useNewAccount: () => void Object.assign(fake.limits, { servers: 5, primary_ips: 10 }),
+    peakMachines: () => fake.peakMachines,
     /** @param fault returns an answer, `lose-answer`, or nothing @returns a function that removes it */
     inject: (fault) => (faults.add(fault), () => void faults.delete(fault)),
     hcloud: async (...words) => (await promisify(execFile)(program, words, { env: { ...env, HOME: '/nonexistent' } })).stdout,
