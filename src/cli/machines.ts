@@ -7,6 +7,7 @@ import { briefDuration } from '../lib/duration.ts'
 import { machineEnds, machineKinds } from '../model/cost.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
 import type { BackendView, Costs, FindingView, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
+import { rehearsalChecks } from './backend-test/rehearsal/unfinished.ts'
 import { keepClaims } from './leasing/claim-keeper.ts'
 import { hourlyCell, runningText } from './output/cost-text.ts'
 import type { Column } from './output/table.ts'
@@ -107,12 +108,14 @@ export const define = (command: Command, cli: Cli): void => {
     if (options.backend !== undefined && machines.length === 0) await checkBackend(client, options.backend, options.project)
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
     const missing = flags.json || options.kind || options.owner || options.search ? [] : await leftOut(cli, session, machines, options)
-    const none = missing.length > 0 ? 'this list has no running machines' : 'no machines are running'
+    const unfinished = rehearsalChecks(session.settings)
+    const none = missing.length + unfinished.length > 0 ? 'this list has no running machines' : 'no machines are running'
     cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : none)
     if (!flags.json && machines.length > 0) {
       const { costs } = await client.get<{ costs: Costs }>('/v1/costs')
       cli.say(`${isFiltered ? `${machines.length} of ` : ''}${runningText(costs.running)}`)
     }
     if (missing.length > 0) cli.say(`not listed: ${missing.join(', ')}`)
+    for (const { message, remedy } of unfinished) cli.warn(`${message}; ${remedy}`)
   })
 }

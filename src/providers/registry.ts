@@ -21,6 +21,8 @@ export interface ProviderDescriptor extends ProviderDefaults {
   cloud?: true
   /** The cheapest machine that can run a command, for `backend test`. */
   smallest?: MachineSpec
+  /** The vCPUs of `smallest`, for the test's question about its cost. */
+  smallestVcpus?: number
   /** Imports the provider's module. A cloud provider imports its SDK later still, on its first request. */
   load(options: ProviderOptions): Promise<Provider>
   /** Imports the `enter.ts` of an `exec` provider. */
@@ -47,6 +49,7 @@ const descriptors: ProviderDescriptor[] = [
     name: 'aws',
     cloud: true,
     smallest: { type: 't3.micro', diskGB: 8 },
+    smallestVcpus: 2,
     callsPerSecond: 20,
     sweepIntervalSeconds: 3600,
     load: async ({ installation }) => (await import('./aws/index.ts')).createAwsProvider({ installation }),
@@ -55,6 +58,7 @@ const descriptors: ProviderDescriptor[] = [
     name: 'azure',
     cloud: true,
     smallest: { type: 'Standard_B2ts_v2', diskGB: 30 },
+    smallestVcpus: 2,
     callsPerSecond: 20,
     sweepIntervalSeconds: 3600,
     load: async () => (await import('./azure/index.ts')).createAzureProvider(),
@@ -63,6 +67,7 @@ const descriptors: ProviderDescriptor[] = [
     name: 'gcp',
     cloud: true,
     smallest: { type: 'e2-micro', diskGB: 10 },
+    smallestVcpus: 2,
     callsPerSecond: 20,
     sweepIntervalSeconds: 3600,
     load: async () => (await import('./gcp/index.ts')).createGcpProvider(),
@@ -71,6 +76,7 @@ const descriptors: ProviderDescriptor[] = [
     name: 'hetzner',
     cloud: true,
     smallest: { type: 'cx23' },
+    smallestVcpus: 2,
     callsPerSecond: 1,
     sweepIntervalSeconds: 3600,
     load: async () => (await import('./hetzner/index.ts')).createHetznerProvider(),
@@ -79,6 +85,7 @@ const descriptors: ProviderDescriptor[] = [
     name: 'daytona',
     cloud: true,
     smallest: { type: 'daytona-small' },
+    smallestVcpus: 1,
     callsPerSecond: 20,
     load: async () => (await import('./daytona/index.ts')).createDaytonaProvider(),
     door: async () => (await import('./daytona/enter.ts')).door,
@@ -87,6 +94,7 @@ const descriptors: ProviderDescriptor[] = [
     name: 'kubernetes',
     cloud: true,
     smallest: { type: '0.1cpu-0.125gb' },
+    smallestVcpus: 0.1,
     callsPerSecond: 100,
     load: async () => (await import('./kubernetes/index.ts')).createKubernetesProvider(),
     door: async () => (await import('./kubernetes/enter.ts')).door,
@@ -114,6 +122,8 @@ export const registerProvider = (exported: unknown): void => {
   descriptors.push(descriptor)
   names.push(name)
 }
+
+export const descriptorOf = (provider: string): ProviderDescriptor | undefined => providerRegistry.find(({ name }) => name === provider)
 
 export const isCloud = (provider: string): boolean => providerRegistry.some(({ name, cloud }) => name === provider && cloud)
 

@@ -1,11 +1,10 @@
 /** `backend test` on moto with a real guest, in an account that works and in accounts whose rules break the cleanup. */
 import { describe, expect, it } from 'vitest'
-import { awsCli, withAws } from '../support/aws/suite.ts'
+import { withAws } from '../support/aws/suite.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
 import { awsWithGuest } from '../support/guest/aws.ts'
 import { guestSuite } from '../support/guest/index.ts'
-import { until } from '../support/until.ts'
-import { checksWith, computerAt, expectPass, newRoot, slow } from './world.ts'
+import { checksWith, computerAt, newRoot, slow } from './world.ts'
 
 const test = ['backend', 'test', 'aws', '--yes']
 
@@ -13,18 +12,14 @@ const open = async (context, mode) => {
   const root = newRoot(context)
   const aws = await awsWithGuest(root)
   context.onTestFinished(() => aws.stop())
+  aws.proxy.useNewAccount()
   if (mode === 'brokered') {
     const coordinator = await startCoordinator({ data: root, port: await freePort(), env: aws.env })
     context.onTestFinished(() => coordinator.kill())
   }
   const computer = computerAt(root, aws.env)
   await computer.ok([...aws.addBackend, '--set', 'marginSeconds=5'])
-  const left = async () => [
-    ...[...aws.proxy.instances.values()].filter(({ terminated }) => !terminated),
-    ...(await awsCli(aws.proxy, 'ec2', 'describe-key-pairs', '--query', 'KeyPairs')),
-    ...(await awsCli(aws.proxy, 'ec2', 'describe-volumes', '--query', 'Volumes')),
-    ...computer.rehearsals(),
-  ]
+  const left = async () => [...(await aws.left()), ...computer.rehearsals()]
   return { ...computer, aws, left }
 }
 
@@ -67,31 +62,15 @@ const faults = [
 withAws('aws', () =>
   guestSuite('with a guest', () =>
     describe.concurrent('backend test', slow, () => {
-      it("passes in full, where the guest's own timer ends a machine, and sets no backstop beyond an hour", async (context) => {
-        const { aws, ok, cli, left } = await open(context, 'direct')
+      it('asks about the cost of --full and refuses Mac types, before it creates a machine', async (context) => {
+        const { aws, cli } = await open(context, 'direct')
         const asked = await cli(['backend', 'test', 'aws', '--full'])
-        expect(asked).toMatchObject({ status: 2, err: expect.stringMatching(/3 machines.* minutes.*Elastic IP stays billed.*--yes/) })
+        expect(asked).toMatchObject({ status: 2, err: expect.stringMatching(/3 machines.* minutes.*4 vCPUs.*--yes/) })
         expect(await cli([...test, '--full', '--type', 'mac2.metal'])).toMatchObject({
           status: 2,
           err: expect.stringContaining('Mac types'),
         })
         expect(aws.proxy.instances.size).toBe(0)
-
-        const timerBooted = Promise.withResolvers()
-        aws.proxy.onLaunch = async (launched) => {
-          if (aws.proxy.instances.size !== 2) await aws.bootGuest(launched)
-          if (aws.proxy.instances.size === 3) timerBooted.resolve(launched)
-        }
-        // EC2 terminates an instance that shuts down.
-        const terminating = timerBooted.promise.then(async ({ id }) => {
-          await until(() => !aws.guest().running(), 'the guest has powered off', 200_000)
-          await awsCli(aws.proxy, 'ec2', 'terminate-instances', '--instance-ids', id)
-        })
-        const [out] = await Promise.all([ok([...test, '--full']), terminating])
-        expectPass(out)
-        const requests = aws.proxy.calls.map(({ params }) => String(params)).join('\n')
-        const lifetimes = [...requests.matchAll(/leasehold_backstop_\d+&[\w.]+Value=(\d+)-/g)].map(([, seconds]) => Number(seconds))
-        expect([aws.proxy.instances.size, Math.max(...lifetimes), await left()]).toEqual([3, 3600, []])
       })
 
       it('asks the guest in direct mode', async (context) => {

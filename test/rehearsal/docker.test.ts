@@ -48,7 +48,7 @@ withOwnDocker('on Docker', () => {
     }, slow.timeout)
     afterAll(() => removeRoot())
 
-    const passed = ['create', 'moved', 'orphan', 'crash', 'timer', 'report', 'spare', 'collect'].map((name) => `ok      ${name}`)
+    const passed = ['create', 'moved', 'orphan', 'timer', 'crash', 'report', 'spare', 'collect'].map((name) => `ok      ${name}`)
     it.concurrent.for(['if this test is killed', ...passed])(
       'is killed after "%s", and its printed command cleans up',
       async (line, context) => {

@@ -27,7 +27,7 @@ export const computerAt = (root, env = {}) => {
 
 export const checksWith = (result, out) => [...out.matchAll(new RegExp(`^${result} +(\\w+)`, 'gm'))].map(([, name]) => name)
 
-const everything = 'create enter list lookup sweep armed moved orphan crash timer report spare collect cleanup'.split(' ')
+const everything = 'create enter list lookup sweep armed moved orphan timer crash report spare collect cleanup'.split(' ')
 
 export const expectPass = (out, skipped = []) => {
   expect([checksWith('ok', out), checksWith('skipped', out)], out).toEqual([everything.filter((name) => !skipped.includes(name)), skipped])

@@ -1,6 +1,7 @@
 /** The coordinator's part of `backend test`. */
 import { Type } from 'typebox'
 import { checkBackendBox } from '../../engine/admin/backends/checks.ts'
+import { failureClasses } from '../../model/backend-test/failures.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import { byName, ofProject } from '../schemas/admin.ts'
 import { answer, closed, flag, may, oneOf, text } from '../schemas/kinds.ts'
@@ -9,6 +10,7 @@ const check = Type.Object({
   result: oneOf(['ok', 'skipped', 'failed']),
   detail: text(),
   verdict: may(text({ description: 'The reason code of a verdict that would spare an orphan.' })),
+  failure: may(oneOf(failureClasses, { description: 'The class of a failure.' })),
 })
 
 export const backendChecks = answer('Whether cleanup would work for the box.', {

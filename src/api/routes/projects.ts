@@ -13,12 +13,13 @@ import {
 import { declaredWarnings } from '../../engine/admin/access/limit-gaps.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { backendBody, backendChangeBody, byName, ofProject, projectBody } from '../schemas/admin.ts'
-import { answer, closed, may, nothing, ref, text, textOrNull, withoutNulls } from '../schemas/kinds.ts'
+import { answer, closed, may, nothing, oneOf, ref, text, textOrNull, withoutNulls } from '../schemas/kinds.ts'
 import { Backend, Project } from '../schemas/views.ts'
 
 export const backendResourceList = answer('The resources that exist.', {
   resources: Type.Array(closed({ kind: text(), location: text(), id: text() })),
   incomplete: textOrNull({ description: 'Why the listing may have missed some; null if it is complete.' }),
+  failure: may(oneOf(['permission', 'credentials', 'unreadable'], { description: 'The class of that reason.' })),
 })
 
 export const projectRoutes = (app: Api, { context }: Wiring): void => {

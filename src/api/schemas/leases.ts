@@ -63,6 +63,12 @@ export const Cleanup = closed({
   accountUnreachable: may(
     Type.Literal(true, { description: 'At the last try, the account could not be read, or the backend reached another one.' }),
   ),
+  refusal: may(
+    oneOf(['protected', 'blocked', 'denied'], {
+      description:
+        'With needsPerson. protected: a read showed a protection; blocked: the provider refused, or a conflict; denied: a permission is missing.',
+    }),
+  ),
   needsPerson: may(
     Type.Literal(true, {
       description:
@@ -152,6 +158,7 @@ export const Lease = component(
       ...time(),
       description: 'When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be.',
     }),
+    machineType: may(text({ description: 'The type that the machine has, on a provider with types.' })),
     spotFallback: may(
       flag({ description: 'Present only if spot was requested, and the machine is on demand because spot capacity or quota ran out.' }),
     ),

@@ -55,6 +55,7 @@ export const Attempt = component(
     endedAt: timeOrNull(),
     deadlineAt: time(),
     error: textOrNull(),
+    rejection: may(text({ description: 'The code of a refusal after which another type, zone or region may succeed.' })),
   },
   'One attempt to create a resource for an instance.',
 )

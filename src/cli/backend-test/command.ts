@@ -35,11 +35,11 @@ export const defineTest = (command: Command, cli: Cli): void => {
   command
     .summary('Test a backend and its cleanup with real boxes')
     .description(
-      "Create the smallest box, run a command in it, check that its backstop, crash recovery and sweeps would work, delete it, and verify that nothing is left. If the smallest type is not available, the backend's own types are tried. On a cloud this costs money.",
+      "Create the smallest box, run a command in it, check that its backstop, crash recovery and sweeps would work, delete it, and verify that nothing is left. If the smallest type is not available or does not fit the image, the backend's own types are tried. On a cloud this costs money.",
     )
     .argument('<name>')
     .option('--project <project>', 'project name')
-    .option('--full', 'also rehearse a crash, an orphan and the backstop, with three boxes and a temporary coordinator')
+    .option('--full', 'also rehearse a crash, an orphan and the backstop, with two boxes at a time and a temporary coordinator')
     .addOption(new Option('--cleanup', 'only delete what killed runs of --full have left, on any backend').conflicts('report'))
     .option('--report <file>', 'write a JSON result that is safe to publish')
     .option('--yes', 'accept the cost without asking')

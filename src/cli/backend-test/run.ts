@@ -1,17 +1,19 @@
 /** One run of `backend test`: records and prints each result, and writes the report. */
 import { writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { iso } from '../../lib/iso-time.ts'
 import { packageVersion } from '../../lib/package.ts'
 import { failed, skipped } from '../../model/backend-test/checks.ts'
-import { hasPassed, publicReport, summaryOf } from '../../model/backend-test/results.ts'
+import { hasPassed, publicReport, summaryOf, testedBy } from '../../model/backend-test/results.ts'
 import type { CheckName, ReportFacts, Results, StepName } from '../../model/backend-test/results.ts'
 import type { MachineSpec } from '../../model/provision/machine.ts'
-import type { BackendCheck } from '../../model/wire/index.ts'
+import type { BackendCheck, LeaseView } from '../../model/wire/index.ts'
+import { isCloud } from '../../providers/registry.ts'
 import { printable } from '../output/text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 import { catchInterrupts, type Interrupts } from '../support/interrupts.ts'
+import { classOfError, type Waiter } from './wait.ts'
 
 export interface TestOptions {
   /** Of the backend. */
@@ -30,32 +32,20 @@ export interface Invocation {
 /** The next interrupt aborts the signal. An error counts as a failure. */
 export type Work = (signal: AbortSignal) => Promise<BackendCheck>
 
-export interface TestRun extends Invocation {
+export interface Recorder extends Invocation, Waiter {
   interrupts: Interrupts
   results: Results
   step(name: StepName, work: Work): Promise<BackendCheck>
   check(name: CheckName, work: Work): Promise<BackendCheck>
 }
 
-export interface Patience {
-  limitMs: number
-  pollMs: number
-  signal: AbortSignal
+export interface TestRun extends Recorder {
+  place: 'cloud' | 'local'
+  /** The leases that became active. */
+  leases: LeaseView[]
 }
 
-/** @returns the first value that is final, or the last one when the time is up */
-export const poll = async <T>(
-  read: () => Promise<T>,
-  isFinal: (value: T) => boolean,
-  { limitMs, pollMs, signal }: Patience,
-): Promise<T> => {
-  const deadline = performance.now() + limitMs
-  for (;;) {
-    const value = await read()
-    if (isFinal(value) || performance.now() >= deadline) return value
-    await sleep(pollMs, undefined, { signal }).catch(() => signal.throwIfAborted())
-  }
-}
+const progressMs = 60_000
 
 const ignore = (): void => {}
 
@@ -63,26 +53,34 @@ const ignore = (): void => {}
 export const recordResults = async (
   invocation: Invocation,
   problem: 'warning' | 'failed',
-  body: (run: TestRun) => Promise<void>,
+  body: (recorder: Recorder) => Promise<void>,
 ): Promise<Results> => {
   const { cli, flags } = invocation
   const interrupts = catchInterrupts()
   const results: Results = { steps: [], checks: [] }
-  const attempt = (work: Work): Promise<BackendCheck> => {
+  let progress: string | undefined
+  const announce: Waiter['announce'] = (awaited, limitMs) => {
+    progress = `still waiting for ${awaited}, until ${iso(Date.now() + limitMs)} at the latest`
+  }
+  const attempt = async (work: Work): Promise<BackendCheck> => {
     const signal = interrupts.abortOnNext()
     signal.addEventListener('abort', () => cli.say('interrupted; ending this step'))
-    return work(signal).catch((error: unknown) => failed(messageOf(error)))
+    progress = undefined
+    const timer = setInterval(() => cli.say(progress ?? 'still waiting for an answer to a request'), progressMs)
+    const outcome = await work(signal).catch((error: unknown) => failed(messageOf(error), classOfError(error)))
+    clearInterval(timer)
+    return outcome.result === 'failed' && signal.aborted ? { ...outcome, failure: 'interrupted' } : outcome
   }
   const print = (result: string, name: string, detail: string): void => {
     if (!flags.json) cli.io.out(`${result.padEnd(8)}${name.padEnd(8)}${printable(cli.advise(detail))}\n`)
   }
-  const step: TestRun['step'] = async (name, work) => {
+  const step: Recorder['step'] = async (name, work) => {
     const outcome = await attempt(work)
     results.steps.push({ step: name, ...outcome })
     print(outcome.result, name, outcome.detail)
     return outcome
   }
-  const check: TestRun['check'] = async (name, work) => {
+  const check: Recorder['check'] = async (name, work) => {
     const outcome = await attempt(work)
     const result = outcome.result === 'failed' && interrupts.total() === 0 ? problem : outcome.result
     results.checks.push({ check: name, ...outcome, result })
@@ -92,7 +90,7 @@ export const recordResults = async (
   // A closed pipe would otherwise end the process before it has deleted its boxes.
   process.stdout.on('error', ignore)
   try {
-    await body({ ...invocation, interrupts, results, step, check })
+    await body({ ...invocation, interrupts, results, step, check, announce })
   } finally {
     interrupts.close()
     if (process.stdout.writable) process.stdout.off('error', ignore)
@@ -121,9 +119,17 @@ export const runTest = async (
   // A bad path must fail before anything costs money, and a killed run must not leave an older result.
   writeReport(invocation, '')
   const startedAt = performance.now()
-  const results = await recordResults(invocation, subject.mode === 'full' ? 'failed' : 'warning', body)
+  const place = isCloud(subject.provider) ? 'cloud' : 'local'
+  const leases: LeaseView[] = []
+  const problem = subject.mode === 'full' ? 'failed' : 'warning'
+  const results = await recordResults(invocation, problem, (recorder) => body({ ...recorder, place, leases }))
+  const tested = testedBy(leases, subject.mode === 'direct' ? 'direct' : 'coordinator')
   const seconds = Math.round((performance.now() - startedAt) / 1000)
-  cli.show(flags, { backend: options.name, passed: hasPassed(results), ...results }, () => `${summaryOf(options.name, results)}\n`)
+  cli.show(
+    flags,
+    { backend: options.name, passed: hasPassed(results), ...results, tested },
+    () => `${summaryOf(options.name, results, tested)}\n`,
+  )
   const report = publicReport({ ...subject, version: packageVersion(), platform: process.platform, seconds }, results)
   writeReport(invocation, `${JSON.stringify(report, null, 2)}\n`)
 }

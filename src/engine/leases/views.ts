@@ -77,6 +77,7 @@ const cleanupOf = (
   attempts: readonly AttemptRow[],
   removal: RemovalRow | undefined,
 ): CleanupView => {
+  const refusal = removal && refusalOf(removal)
   if (removal)
     return {
       state: cleanupState({ state: removal.state, failedAt: removal.failed_at, heldBy: removal.held_by }),
@@ -98,7 +99,7 @@ const cleanupOf = (
       ),
       foundAgain: [],
       leftTo: null,
-      ...(refusalOf(removal) === null ? {} : { needsPerson: true }),
+      ...(refusal && { needsPerson: true, refusal }),
       ...(isOutOfReach(removal) && { accountUnreachable: true }),
     }
   if (lease.returned_at !== null) return { ...noCleanup, state: 'returned' }
@@ -152,7 +153,9 @@ export const leaseView = (
   const remaining = removal && cleanup.leftTo === null ? [...new Set(remainingIn(removals, attempts))] : []
   const isMachineGone = removals.some((row) => goneOf(row).some((one) => one.immutableId === attempt?.immutable_id))
   const destroyedAt = instance?.lease_id === lease.id && !isMachineGone ? fixedBackstopAt(attempt) : null
-  const hasFallenBack = attempt !== undefined && attempt.id === instance?.attempt_id && isSpotFallback(placementOf(attempt))
+  const placement = attempt !== undefined && attempt.id === instance?.attempt_id ? placementOf(attempt) : undefined
+  const hasFallenBack = placement !== undefined && isSpotFallback(placement)
+  const machineType = placement?.choice['type']
   const making = lease.state === 'provisioning' ? instance : undefined
   const waiting = removal ?? making
   const waits = waiting === undefined ? null : waitsUntil(waiting)
@@ -194,6 +197,7 @@ export const leaseView = (
     ...(lease.state === 'provisioning' && lease.progress !== null ? { progress: lease.progress } : {}),
     fleet: lease.fleet,
     ...(instance?.machine ? { machine: machineOf(instance) } : {}),
+    ...(machineType !== undefined && { machineType }),
     ...(hasFallenBack && { spotFallback: true }),
     ...(instance?.services ? { services: Object.keys(servicesOf(instance)) } : {}),
     cleanup: remaining.length === 0 ? cleanup : { ...cleanup, remaining },
@@ -239,6 +243,7 @@ const attemptView = (row: AttemptRow): AttemptView => ({
   endedAt: isoOrNull(row.ended_at),
   deadlineAt: iso(row.deadline_at),
   error: row.error,
+  ...(row.rejection !== null && { rejection: row.rejection }),
 })
 
 export const instanceViews = async (session: Session, instances: readonly InstanceRow[]): Promise<InstanceView[]> => {

@@ -73,7 +73,7 @@ export const judgeTimer = ({ state, detail }: BackendTimer, provider: string, mo
   const consequence = mode === 'direct' ? 'an expired box runs until a cleanup' : 'a box runs on while the coordinator is down'
   if (state === 'armed') return ok(`the ${name} is armed`)
   if (state === 'none') return skipped(`${provider} has no ${name}, so ${consequence}`)
-  if (state === 'unarmed') return failed(`the ${name} is not armed, so ${consequence}: ${detail}. ${timerFix(provider)}`)
-  if (state === 'unreadable') return failed(`the ${name} could not be read: ${detail}. Fix that, and repeat the test`)
+  if (state === 'unarmed') return failed(`the ${name} is not armed, so ${consequence}: ${detail}. ${timerFix(provider)}`, 'backstop')
+  if (state === 'unreadable') return failed(`the ${name} could not be read: ${detail}. Fix that, and repeat the test`, 'unreadable')
   return skipped(`${detail || `the provider does not report the ${name}`}; if the ${name} is unarmed, ${consequence}`)
 }

@@ -42,6 +42,11 @@ export interface CleanupView {
   leftTo: string | null
   /** At the last try, the account could not be read, or the backend reached another one. */
   accountUnreachable?: true
+  /**
+   * With needsPerson. protected: a read showed a protection; blocked: the provider refused, or a conflict; denied: a permission is
+   * missing.
+   */
+  refusal?: 'protected' | 'blocked' | 'denied'
   /** The last try failed, and retries will too until a person lifts a protection, resolves a conflict or grants a permission. */
   needsPerson?: true
   /** The resources of any create attempt whose deletion was requested and is not verified. */
@@ -108,6 +113,8 @@ export interface LeaseView {
   }
   /** When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be. */
   destroyedAt?: string
+  /** The type that the machine has, on a provider with types. */
+  machineType?: string
   /** Present only if spot was requested, and the machine is on demand because spot capacity or quota ran out. */
   spotFallback?: boolean
   /** What a provisioning lease is waiting for, such as an image pull. */

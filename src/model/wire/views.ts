@@ -43,6 +43,8 @@ export interface AttemptView {
   endedAt: string | null
   deadlineAt: string
   error: string | null
+  /** The code of a refusal after which another type, zone or region may succeed. */
+  rejection?: string
 }
 
 /** The subject of an event or finding. */
@@ -112,6 +114,8 @@ export interface BackendResources {
   resources: { kind: string; location: string; id: string }[]
   /** Why the listing may have missed some; null if it is complete. */
   incomplete: string | null
+  /** The class of that reason. */
+  failure?: 'permission' | 'credentials' | 'unreadable'
 }
 
 export interface BackendCheck {
@@ -119,6 +123,20 @@ export interface BackendCheck {
   detail: string
   /** The reason code of a verdict that would spare an orphan. */
   verdict?: string
+  /** The class of a failure. */
+  failure?:
+    | 'permission'
+    | 'credentials'
+    | 'protection'
+    | 'keep_tag'
+    | 'quota'
+    | 'capacity'
+    | 'machine_unknown'
+    | 'backstop'
+    | 'unreadable'
+    | 'timeout'
+    | 'interrupted'
+    | 'other'
 }
 
 export interface BackendTimer {

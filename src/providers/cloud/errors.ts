@@ -1,6 +1,6 @@
 /** The failure of a request to a cloud, and the outcome that it becomes. */
 import { errorText } from '../../lib/redact.ts'
-import type { BootFailure, Coverage, CreateOutcome, FoundResource, Rated, RemoveOutcome } from '../contract.ts'
+import type { BootFailure, Coverage, CreateOutcome, FoundResource, Rated, RemoveOutcome, Unauthenticated } from '../contract.ts'
 
 /** Only after `failed` may the request have had an effect. `unsuitable` is a refusal of only this type, zone or region. */
 export type Failure = 'throttled' | 'denied' | 'credentials' | 'capacity' | 'quota' | 'unsuitable' | 'refused' | 'failed'
@@ -34,6 +34,8 @@ export const rated = (error: unknown): Rated =>
   isFailure(error, 'throttled')
     ? { rate: { throttled: true, retryAfterMs: error.retryAfterMs, limit: null, remaining: null, resetMs: null } }
     : {}
+
+export const unauthenticated = (error: unknown): Unauthenticated => (isFailure(error, 'credentials') ? { isUnauthenticated: true } : {})
 
 const rejectionCodes: Record<string, string> = {
   throttled: 'throttled',
@@ -79,10 +81,10 @@ export const removalFailure = (error: unknown): RemoveOutcome => {
   return isFailure(error, 'denied') ? { kind: 'denied', permission: error.action } : { kind: 'unknown', error: errorText(error) }
 }
 
-export const listingFailure = (error: unknown): Pick<Coverage, 'state' | 'rate'> =>
+export const listingFailure = (error: unknown): Pick<Coverage, 'state' | 'rate' | 'isUnauthenticated'> =>
   isFailure(error, 'denied')
     ? { state: { kind: 'denied', permission: error.action } }
-    : { state: { kind: 'partial', why: errorText(error) }, ...rated(error) }
+    : { state: { kind: 'partial', why: errorText(error) }, ...rated(error), ...unauthenticated(error) }
 
 /** Refuses a create in a region that the backend does not sweep. */
 export const requireRegion = (region: string, regions: readonly string[]): void => {

@@ -1,7 +1,7 @@
 /** What every cloud's `index.ts` needs: one client for each backend, and outcomes instead of exceptions. */
 import { errorText } from '../../lib/redact.ts'
 import { ConfigError, type Provider, type Rated, type Timing } from '../contract.ts'
-import { isFailure, rated, removalFailure } from './errors.ts'
+import { isFailure, rated, removalFailure, unauthenticated } from './errors.ts'
 import { slowestTiming } from './timing.ts'
 
 export interface Backends<Settings, Client> {
@@ -57,8 +57,8 @@ const failures: { [Name in keyof Provider]?: (error: unknown) => OutcomeOf<Provi
   completeConfig: (error) => {
     throw new ConfigError(errorText(error))
   },
-  scope: unknown,
-  read: (error) => ({ ...unknown(error), ...denied(error) }),
+  scope: (error) => ({ ...unknown(error), ...unauthenticated(error) }),
+  read: (error) => ({ ...unknown(error), ...denied(error), ...unauthenticated(error) }),
   poll: unknown,
   relabel: unknown,
   find: incomplete,

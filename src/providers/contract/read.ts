@@ -2,12 +2,17 @@
 import type { Ref, ScopeId } from '../../model/ids.ts'
 import type { BootFailure, Contradiction, FoundResource, Rated, ResourceIdentity } from './resource.ts'
 
+export interface Unauthenticated {
+  /** The service rejected the credentials, or there are none. `backend test` then stops waiting. */
+  isUnauthenticated?: true
+}
+
 export type ScopeOutcome = Rated &
   /** `advice` is added to the error if this is not the account of the backend. */
   (
     | { kind: 'known'; scope: ScopeId; description: string; advice?: string }
     /** Set `missing` to a failure code if the service says that the account does not exist. New leases then fail instead of waiting. */
-    | { kind: 'unknown'; error: string; missing?: string }
+    | ({ kind: 'unknown'; error: string; missing?: string } & Unauthenticated)
   )
 
 export type FindOutcome = Rated &
@@ -34,7 +39,7 @@ export type ReadOutcome = Rated &
     /** What exists does not match the identity. `isOriginalGone`: another immutable id has the name, and resources cannot be renamed. */
     | { kind: 'replaced'; why: string; isOriginalGone?: boolean }
     /** `denied` names the missing permission, if that is the cause. */
-    | { kind: 'unknown'; error: string; denied?: string }
+    | ({ kind: 'unknown'; error: string; denied?: string } & Unauthenticated)
   )
 
 /** Identifies a group: the resources that one attempt created. */
@@ -68,7 +73,7 @@ export interface ListedResource extends FoundResource {
 }
 
 /** How completely one kind was listed in one location. Only `complete` is evidence of absence. */
-export interface Coverage extends Rated {
+export interface Coverage extends Rated, Unauthenticated {
   location: string
   kind: string
   state: { kind: 'complete' } | { kind: 'partial'; why: string } | { kind: 'denied'; permission: string }

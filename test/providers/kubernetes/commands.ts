@@ -114,7 +114,7 @@ export const runsCommands = (cluster) => {
 
     it('passes doctor and backend test', async () => {
       expect(await w.ok('doctor')).toContain('a dry run of a pod was admitted')
-      expect(await w.ok('backend', 'test', 'kubernetes', '--yes')).toMatch(/passed the test\.\n$/)
+      expect(await w.ok('backend', 'test', 'kubernetes', '--yes')).toMatch(/passed the test\. It tested only 0\.1cpu-0\.125gb in .*\n$/)
       expect(await w.objects()).toHaveLength(1)
     })
   })

@@ -1,7 +1,7 @@
 /** Boots a guest for each instance that is launched on moto, and serves it that instance's metadata. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { newAwsAccount } from '../aws/suite.ts'
+import { awsCli, newAwsAccount } from '../aws/suite.ts'
 import { addBackend, cloudGuest } from './cloud.ts'
 
 /** The part of IMDSv2 that a guest uses. */
@@ -40,6 +40,11 @@ export const awsWithGuest = async (root) => {
     instance: () => instance,
     guest: machine.guest,
     bootGuest,
+    left: async () => [
+      ...[...proxy.instances.values()].filter(({ terminated }) => !terminated),
+      ...(await awsCli(proxy, 'ec2', 'describe-key-pairs', '--query', 'KeyPairs')),
+      ...(await awsCli(proxy, 'ec2', 'describe-volumes', '--query', 'Volumes')),
+    ],
     hideMetadata() {
       isHidden = true
     },

@@ -1,14 +1,15 @@
 /** Reads the provider without a coordinator, so that a rehearsal's evidence does not come from the process that it tests. */
 import { scopeOf } from '../../../engine/backends/account.ts'
-import { listAll } from '../../../engine/backends/list-all.ts'
+import { listAll, type Listing } from '../../../engine/backends/list-all.ts'
 import { missingProvider } from '../../../engine/context.ts'
 import { withDeadline } from '../../../lib/deadline.ts'
 import { errorText, redact } from '../../../lib/redact.ts'
 import { machineStateOf, timingOf, type MachineState, type RehearsalTiming } from '../../../model/backend-test/rehearsal.ts'
-import type { Config, Provider, ResourceIdentity } from '../../../providers/contract.ts'
+import type { Config, Provider, ResourceIdentity, ScopeOutcome } from '../../../providers/contract.ts'
 import { isCloud, loadProviders, type ProviderOptions } from '../../../providers/registry.ts'
 import { listBackends } from '../../../store/backends.ts'
-import { CliError, usageError } from '../../support/errors.ts'
+import { usageError } from '../../support/errors.ts'
+import { poll, TestFailure, type Patience } from '../wait.ts'
 import type { LocalBackend } from './backend.ts'
 import type { Rehearsal } from './folder.ts'
 
@@ -16,11 +17,12 @@ export interface Account {
   provider: Provider
   config: Config
   timing: RehearsalTiming
-  /** @throws CliError unless the credentials reach the recorded account */
-  requireScope(): Promise<void>
+  place: 'cloud' | 'local'
+  /** With `patience`, retries a failed read. @throws TestFailure unless the credentials reach the recorded account */
+  requireScope(patience?: Patience): Promise<void>
   stateOf(resource: ResourceIdentity): Promise<MachineState>
-  /** Lists the resources of this installation. */
-  list(): ReturnType<typeof listAll>
+  /** Lists the resources of this installation. @param required the locations in which the listing must be complete; default: all */
+  list(required?: readonly string[]): Promise<Listing>
 }
 
 const listingMs = 300_000
@@ -32,25 +34,35 @@ export const openAccount = async (
   const [provider] = await loadProviders(options, ({ name }) => name === backend.provider)
   if (!provider) throw usageError(missingProvider(backend.provider))
   const config = provider.parseConfig(backend.config)
+  const place = isCloud(provider.name) ? 'cloud' : 'local'
   return {
     provider,
     config,
-    timing: timingOf(provider, isCloud(provider.name) ? 'cloud' : 'local'),
-    async requireScope() {
+    place,
+    timing: timingOf(provider, place),
+    async requireScope(patience) {
       if (backend.scope === null) return
-      const answer = await scopeOf(provider, config, { isFresh: true })
+      const read = (): Promise<ScopeOutcome> => scopeOf(provider, config, { isFresh: true })
+      const isFinal = (one: ScopeOutcome): boolean => one.kind === 'known' || one.isUnauthenticated === true
+      const answer = await (patience ? poll(read, isFinal, patience) : read())
       if (answer.kind === 'known' && answer.scope === backend.scope) return
       const cause = answer.kind === 'known' ? `they reach ${answer.scope}` : redact(answer.error)
-      throw new CliError(`cannot read ${backend.scope} with your credentials: ${cause}. Restore access to it in this shell`)
+      const failure = answer.kind === 'known' || answer.isUnauthenticated ? 'credentials' : 'unreadable'
+      throw new TestFailure(failure, `cannot read ${backend.scope} with your credentials: ${cause}. Restore access to it in this shell`)
     },
     async stateOf(resource) {
       const read = await withDeadline('the read', provider.callDeadlineSeconds * 1000, new AbortController().signal, (signal) =>
         provider.read(resource, config, { signal, skipsDependents: true }),
       ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }) as const)
-      const { kind, text } = machineStateOf(read)
-      return { kind, text: redact(text) }
+      const { kind, text, obstacles } = machineStateOf(read)
+      return { kind, text: redact(text), obstacles: obstacles.map(({ failure, cause }) => ({ failure, cause: redact(cause) })) }
     },
-    list: () => listAll({ backend: provider.name, provider, config }, listingMs, ({ tags }) => tags.installation === options.installation),
+    list: (required) =>
+      listAll(
+        { backend: provider.name, provider, config, ...(required && { required }) },
+        listingMs,
+        ({ tags }) => tags.installation === options.installation,
+      ),
   }
 }
 

@@ -3,16 +3,19 @@ import { releaseLease } from '../../../client/leases.ts'
 import { unlessAborted } from '../../../lib/deadline.ts'
 import { briefDuration } from '../../../lib/duration.ts'
 import { failed, ok } from '../../../model/backend-test/checks.ts'
+import { obstaclesOf, spreadMs, type Obstacle } from '../../../model/backend-test/failures.ts'
 import { settleMs } from '../../../model/provision/absence.ts'
-import { uniqueMembers } from '../../../model/removal/identity.ts'
+import { isSameMember, uniqueMembers } from '../../../model/removal/identity.ts'
 import type { BackendCheck, LeaseView } from '../../../model/wire/index.ts'
 import type { RemovalView } from '../../../model/wire/removals.ts'
 import type { ResourceIdentity } from '../../../providers/contract.ts'
 import { companionsOf, identityOf, type AttemptRow } from '../../../store/attempts.ts'
 import { messageOf } from '../../support/errors.ts'
-import { poll, type TestRun } from '../run.ts'
+import type { Recorder } from '../run.ts'
+import { classOfError, poll, TestFailure, waitFor } from '../wait.ts'
 import { accountOf, type Account } from './account.ts'
 import type { Rehearsal } from './folder.ts'
+import { retryRefused, sparedBy, type GroupObstacle } from './obstacles.ts'
 import { liftHolds, sweepNow } from './sweeps.ts'
 
 const readAttempts = ({ store }: Rehearsal): Promise<AttemptRow[]> =>
@@ -24,59 +27,98 @@ const nameOf = ({ kind, nativeId, location }: ResourceIdentity): string => `${ki
 const unansweredIn = (attempts: AttemptRow[]): string[] =>
   attempts.filter(isUnanswered).map(({ ref, location }) => `the result of an unanswered create in ${location} (ref ${ref})`)
 
-/** Reads recorded parts by their ids too, because a listing misses those without tags. */
-const readRemains = async (rehearsal: Rehearsal, account: Account): Promise<string[]> => {
-  const attempts = await readAttempts(rehearsal)
-  const { seen, incomplete } = await account.list()
-  const remains = unansweredIn(attempts)
-  if (incomplete !== null) remains.push(`whatever an incomplete listing hides (${incomplete})`)
-  const listed = seen.map(({ resource }) => resource)
-  for (const part of uniqueMembers([...attempts.flatMap(partsOf), ...listed])) {
-    const { kind, text } = await account.stateOf(part)
-    const byHand = account.provider.manualRemoval?.(part, account.config)
-    if (kind !== 'gone') remains.push(`${nameOf(part)} (${text}${byHand ? `; to delete it yourself: ${byHand}` : ''})`)
-    else if (listed.some(({ immutableId }) => immutableId === part.immutableId)) remains.push(`${nameOf(part)} (still listed)`)
-  }
-  return remains
+/** Something that may still exist, and the obstacles to its deletion. */
+interface Remain {
+  text: string
+  obstacles: Obstacle[]
 }
 
-/** Reports what is left after each round. @throws unless nothing is left */
+const unblocked = (text: string): Remain => ({ text, obstacles: [] })
+
+/** A create that is proven to have made nothing needs no listing, which its location may deny. */
+const usedLocations = (attempts: AttemptRow[]): string[] =>
+  attempts.filter((attempt) => attempt.outcome !== 'absent' || partsOf(attempt).length > 0).map(({ location }) => location)
+
+/** What the coordinator knows. */
+interface Deletions {
+  /** The unfinished ones. */
+  removals: RemovalView[]
+  ofGroups: GroupObstacle[]
+}
+
+/** Reads recorded parts by their ids too, because a listing misses those without tags. */
+const readRemains = async (rehearsal: Rehearsal, account: Account, { removals, ofGroups }: Deletions): Promise<Remain[]> => {
+  const attempts = await readAttempts(rehearsal)
+  const { seen, incomplete, failure } = await account.list(usedLocations(attempts))
+  const ofListing = obstaclesOf(failure, incomplete ?? '')
+  const remains = unansweredIn(attempts).map((text) => ({ text, obstacles: ofListing }))
+  if (incomplete !== null) remains.push({ text: `whatever an incomplete listing hides (${incomplete})`, obstacles: ofListing })
+  const listed = seen.map(({ resource }) => resource)
+  for (const part of uniqueMembers([...attempts.flatMap(partsOf), ...listed])) {
+    const isPart = (other: ResourceIdentity): boolean => isSameMember(other, part)
+    const ref = attempts.find((attempt) => partsOf(attempt).some(isPart))?.ref ?? seen.find(({ resource }) => isPart(resource))?.tags.ref
+    const state = await account.stateOf(part)
+    // Without a removal, only a sweep can delete the part.
+    const needsListing = !removals.some((removal) => removal.ref === ref)
+    const obstacles = [...state.obstacles, ...ofGroups.filter((one) => one.ref === ref), ...(needsListing ? ofListing : [])]
+    const byHand = account.provider.manualRemoval?.(part, account.config)
+    const text = `${nameOf(part)} (${state.text}${byHand ? `; to delete it yourself: ${byHand}` : ''})`
+    if (state.kind !== 'gone') remains.push({ text, obstacles })
+    else if (listed.some(isPart)) remains.push(unblocked(`${nameOf(part)} (still listed)`))
+  }
+  if (remains.length > 0) return remains
+  return removals
+    .filter(({ stuck }) => !stuck)
+    .map(({ name, ref }) => ({ text: `${name}, whose deletion is not verified yet`, obstacles: ofGroups.filter((one) => one.ref === ref) }))
+}
+
+/** Reports what is left after each round, and waits for all that no obstacle blocks. @throws unless nothing is left */
 const deleteAll = async (
-  { cli }: TestRun,
+  run: Recorder,
   rehearsal: Rehearsal,
   signal: AbortSignal,
   onRemains: (remains: string[]) => void,
 ): Promise<void> => {
   const account = await accountOf(rehearsal)
-  const { provider, timing } = account
-  await account.requireScope()
+  const { provider, timing, place } = account
+  const scopePatience = { limitMs: place === 'cloud' ? spreadMs : 0, pollMs: timing.pollMs, signal }
+  await account.requireScope(scopePatience)
   // A restart would lose the answer to a create that is under way, and a cloud can take half an hour to prove a machine absent.
   const createMs = provider.createDeadlineSeconds * 1000
   const isQuiet = (attempts: AttemptRow[]): boolean => (rehearsal.coordinator?.ended.aborted ?? true) || !attempts.some(isUnanswered)
+  run.announce('the answer to a create', createMs)
   const attempts = await poll(() => readAttempts(rehearsal), isQuiet, { limitMs: createMs, pollMs: 200, signal })
   const { client } = await rehearsal.restart('delete')
   await liftHolds(client)
   const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases')
   for (const { id, cleanup } of leases) if (!['gone', 'closed'].includes(cleanup.state)) await releaseLease(client, id, { delete: true })
-  const round = async (): Promise<string[]> => {
-    await sweepNow(client, signal)
-    const remains = await unlessAborted(readRemains(rehearsal, account), signal)
+  const round = async (): Promise<Remain[]> => {
+    const spared = await sparedBy(client, await sweepNow(client, signal), signal)
+    const refused = await retryRefused(rehearsal, signal)
     const { removals } = await client.get<{ removals: RemovalView[] }>('/v1/removals', { signal })
-    for (const { name, reason, stuck } of removals) {
-      if (stuck) cli.warnOnce(`the deletion of ${name} is stuck: ${reason}`)
-      else if (remains.length === 0) remains.push(`${name}, whose deletion is not verified yet`)
-    }
-    onRemains(remains)
+    for (const { name, reason, stuck } of removals) if (stuck) run.cli.warnOnce(`the deletion of ${name} is stuck: ${reason}`)
+    const remains = await unlessAborted(readRemains(rehearsal, account, { removals, ofGroups: [...spared, ...refused] }), signal)
+    onRemains(remains.map(({ text }) => text))
     return remains
   }
   const limitMs = timing.limitMs + settleMs(provider.visibilitySeconds) + (attempts.some(isUnanswered) ? createMs : 0)
-  const remains = await poll(round, ({ length }) => length === 0, { ...timing, limitMs, signal })
-  if (remains.length > 0) throw new Error(`the cleanup did not finish within ${briefDuration(limitMs)}`)
-  await account.requireScope()
+  const remains = await waitFor(run, {
+    awaited: "the deletion of the test's machines",
+    place,
+    read: round,
+    isFinal: ({ length }) => length === 0,
+    obstaclesIn: (all) => all.flatMap(({ obstacles }) => obstacles),
+    isPartlyOpen: (all) => all.some(({ obstacles }) => obstacles.length === 0),
+    limitMs,
+    pollMs: timing.pollMs,
+    signal,
+  })
+  if (remains.length > 0) throw new TestFailure('timeout', `the cleanup did not finish within ${briefDuration(limitMs)}`)
+  await account.requireScope(scopePatience)
 }
 
 /** Closes the rehearsal, and deletes its folder only if nothing is left. @param command repeats the cleanup */
-export const cleanUp = async (run: TestRun, rehearsal: Rehearsal, command: string, signal: AbortSignal): Promise<BackendCheck> => {
+export const cleanUp = async (run: Recorder, rehearsal: Rehearsal, command: string, signal: AbortSignal): Promise<BackendCheck> => {
   let remains: string[] = []
   try {
     const attempts = await readAttempts(rehearsal)
@@ -90,7 +132,7 @@ export const cleanUp = async (run: TestRun, rehearsal: Rehearsal, command: strin
     await rehearsal.close('keep')
     const left = remains.length > 0 ? `These may still exist: ${remains.join(', ')}` : 'No machine is known to be left'
     const next = `Run "${command}" to try again. If you have verified yourself that nothing is left, delete ${rehearsal.folder}`
-    return failed(`${messageOf(error)}. ${left}. ${next}`)
+    return failed(`${messageOf(error)}. ${left}. ${next}`, classOfError(error))
   }
   await rehearsal.close('delete')
   return ok("none of the test's machines or their parts is left")

@@ -9,7 +9,7 @@ import { packageFile } from '../../../lib/package.ts'
 import type { ResourceIdentity } from '../../../providers/contract.ts'
 import { CliError } from '../../support/errors.ts'
 import type { Io } from '../../support/io.ts'
-import { poll } from '../run.ts'
+import { poll } from '../wait.ts'
 import type { Orders } from './child.ts'
 
 export interface Coordinator {

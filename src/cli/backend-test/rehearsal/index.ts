@@ -9,16 +9,18 @@ import { hasPassed, type CheckName } from '../../../model/backend-test/results.t
 import type { InstallationId } from '../../../model/ids.ts'
 import type { Settings } from '../../../model/settings/config.ts'
 import type { BackendCheck, BackendView } from '../../../model/wire/index.ts'
-import { isCloud } from '../../../providers/registry.ts'
+import { descriptorOf } from '../../../providers/registry.ts'
 import { confirmCost } from '../../support/confirm.ts'
 import { messageOf, usageError } from '../../support/errors.ts'
-import { notRun, recordResults, runTest, type Invocation, type TestRun } from '../run.ts'
+import { notRun, recordResults, runTest, type Invocation, type Recorder, type TestRun } from '../run.ts'
 import { testBox } from '../steps.ts'
+import { classOfError } from '../wait.ts'
 import { accountOf, openAccount } from './account.ts'
 import { findLocalBackend, type LocalBackend } from './backend.ts'
 import { cleanUp } from './cleanup.ts'
 import { openRehearsal, type Rehearsal } from './folder.ts'
-import { awaitBackstop, crashDuringCreate, makeOrphan, type Step } from './machines.ts'
+import { awaitBackstop, crashDuringCreate, makeOrphan } from './machines.ts'
+import type { Stage, Step } from './stage.ts'
 import { deleteOrphan, reportOrphan, spareHeld } from './sweeps.ts'
 import { rehearsalIds } from './unfinished.ts'
 
@@ -27,12 +29,12 @@ const cleanupCommand = ({ options }: Invocation, { data }: Settings): string =>
   `leasehold backend test ${shellWord(options.name)} --cleanup${data.origin === 'default' ? '' : ` --data ${shellWord(data.value)}`}`
 
 /** A step can take minutes, so its start is printed where no spinner shows it. */
-const withProgress = ({ cli, flags }: TestRun, text: string, work: Promise<BackendCheck>): Promise<BackendCheck> => {
+const withProgress = ({ cli, flags }: Recorder, text: string, work: Promise<BackendCheck>): Promise<BackendCheck> => {
   if (!cli.io.terminal || flags.json) cli.say(text)
   return cli.waiting(flags, text, work)
 }
 
-const cleanUpEarlier = async (run: TestRun, settings: Settings): Promise<void> => {
+const cleanUpEarlier = async (run: Recorder, settings: Settings): Promise<void> => {
   for (const id of rehearsalIds(settings))
     await run.check('earlier', async (signal) => {
       const rehearsal = await openRehearsal(run.cli.io, settings, id)
@@ -66,7 +68,9 @@ const approve = async ({ cli, flags, options }: Invocation, settings: Settings, 
     )
   await account.requireScope()
   cli.say(`testing backend ${options.name} (${provider.name}), with settings from ${backend.origin}`)
-  if (isCloud(provider.name)) await confirmCost(cli, flags, costText(provider, backend.scope ?? `your ${provider.name} account`, timing))
+  if (account.place === 'local') return
+  const vcpus = options.machine.type === undefined ? descriptorOf(provider.name)?.smallestVcpus : undefined
+  await confirmCost(cli, flags, costText({ provider, config, account: backend.scope ?? `your ${provider.name} account`, timing, vcpus }))
 }
 
 const runSteps = async (run: TestRun, settings: Settings, { provider, config }: LocalBackend, rehearsal: Rehearsal): Promise<void> => {
@@ -78,13 +82,13 @@ const runSteps = async (run: TestRun, settings: Settings, { provider, config }: 
   const session = { client, settings: { ...settings, data: { ...settings.data, value: rehearsal.folder } } }
   const handle = await testBox(run, session, backend, rehearsalTtlSeconds)
   if (!handle) return
-  const stage = { rehearsal, account, first: handle.lease, liveID: `lh_${hex(6)}` }
+  const stage: Stage = { run, rehearsal, account, first: handle.lease, live: [] }
   const { marginMs } = account.timing
   const oldEnoughAt = iso(Date.now() + marginMs)
   const steps: [CheckName, string, Step][] = [
     ['orphan', 'making an orphan', makeOrphan],
-    ['crash', 'killing the coordinator during a create', crashDuringCreate],
     ['timer', 'waiting for the backstop to end a machine', awaitBackstop],
+    ['crash', 'killing the coordinator during a create', crashDuringCreate],
     ['report', `sweeping until the orphan is ${briefDuration(marginMs)} old, at about ${oldEnoughAt}`, reportOrphan],
     ['spare', 'sweeping in delete mode, with a hold', spareHeld],
     ['collect', 'sweeping without the hold', deleteOrphan],
@@ -93,7 +97,7 @@ const runSteps = async (run: TestRun, settings: Settings, { provider, config }: 
   for (const [name, progress, step] of steps)
     await run.check(name, async (signal) => {
       if (!hasPassed(run.results)) return notRun(signal)
-      return run.interrupts.total() > 0 ? failed('interrupted') : withProgress(run, progress, step(stage, signal))
+      return run.interrupts.total() > 0 ? failed('interrupted', 'interrupted') : withProgress(run, progress, step(stage, signal))
     })
 }
 
@@ -109,7 +113,9 @@ export const rehearse = async (invocation: Invocation): Promise<void> => {
     if (rehearsal === 'running') throw new Error('another process has locked the new folder of this test')
     const command = cleanupCommand(run, settings)
     cli.say(`if this test is killed, delete its machines with "${command}"`)
-    await runSteps(run, settings, backend, rehearsal).catch((error: unknown) => run.step('create', async () => failed(messageOf(error))))
+    await runSteps(run, settings, backend, rehearsal).catch((error: unknown) =>
+      run.step('create', async () => failed(messageOf(error), classOfError(error))),
+    )
     const progress = "deleting the test's machines; Ctrl-C would leave them"
     await run.check('cleanup', (signal) => withProgress(run, progress, cleanUp(run, rehearsal, command, signal)))
   })

@@ -29,7 +29,7 @@ const checkSweep = async (context: EngineContext, backend: BackendRow, ref: stri
   const work = unenrolledWork(context, backend)
   if (!work) return { result: 'skipped', detail: 'the provider cannot list its resources, so no sweep finds an orphan' }
   const { provider, config } = work
-  const { seen, coverage, incomplete } = await listAll(
+  const { seen, coverage, incomplete, failure } = await listAll(
     { backend: backend.name, provider, config },
     listingMs,
     ({ tags }) => tags.ref === ref,
@@ -47,6 +47,7 @@ const checkSweep = async (context: EngineContext, backend: BackendRow, ref: stri
     verdicts: groups.map((group) => classifyGroup(group, evidence ? asEnded(evidence) : null, inventory, clock, policy)),
     isListed: groups.some(({ owner }) => owner?.resource.immutableId === box.immutableId),
     incomplete,
+    failure,
     mode: work.settings.mode,
   })
 }

@@ -32,8 +32,8 @@ export const backendResources = async (
   if (issued?.project !== project) throw new LeaseholdError('not_found', `project "${project}" has no ref "${ref}"`)
   const provider = providerNamed(context, backend.provider)
   const config = JSON.parse(backend.config) as Config
-  const { seen, incomplete } = await listAll({ backend: name, provider, config }, deadlineMs, ({ tags }) => tags.ref === ref)
+  const { seen, incomplete, failure } = await listAll({ backend: name, provider, config }, deadlineMs, ({ tags }) => tags.ref === ref)
   // Pages can repeat a resource.
   const found = new Map(seen.map(({ resource: { kind, location, nativeId: id } }) => [`${kind} ${location} ${id}`, { kind, location, id }]))
-  return { resources: [...found.values()], incomplete }
+  return { resources: [...found.values()], incomplete, ...(failure && { failure }) }
 }
