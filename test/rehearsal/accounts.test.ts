@@ -11,7 +11,7 @@ import { checksWith, computerAt, expectPass, newRoot, printedCleanup, slow } fro
 const timerMs = 60_000
 
 /** @param afterLaunch gets the number of the launch: 1 is the orphan, 2 the timer and 3 the crash */
-const open = async (context, { settings = [], afterLaunch = () => {}, shutdown = 'terminate' } = {}) => {
+const open = async (context, { settings = [], afterLaunch = async () => {}, shutdown = 'terminate' } = {}) => {
   const root = newRoot(context)
   const aws = await awsWithGuest(root)
   const { proxy } = aws
@@ -74,11 +74,7 @@ withAws('aws', () =>
         expect(summary, out).toEqual([1, ['timer', 'cleanup'], 'permission'])
         for (const name of ['timer', 'cleanup']) expect(lineOf(name)).toMatch(/stopped waiting.*DeleteKeyPair/)
         const keyPairs = (await aws.left()).map(({ KeyPairId }) => KeyPairId)
-        expect(
-          lineOf('cleanup')
-            .match(/(?<=key-pair )key-\w+/g)
-            .toSorted(),
-        ).toEqual(keyPairs.toSorted())
+        expect(new Set(lineOf('cleanup').match(/(?<=key-pair )key-\w+/g))).toEqual(new Set(keyPairs))
         expect(keyPairs).toHaveLength(2)
         grant()
         await cleanUp(out)
@@ -86,7 +82,7 @@ withAws('aws', () =>
 
       it.for([
         [
-          'termination protection',
+          'disableApiTermination',
           'protection',
           'collect',
           (id) => `modify-instance-attribute --instance-id ${id} --disable-api-termination`,
@@ -104,7 +100,7 @@ withAws('aws', () =>
         const { proxy, ec2, rehearse, cleanUp, ids } = await open(context, { afterLaunch })
         const { summary, out, lineOf } = await rehearse()
         expect(summary, out).toEqual([1, [step, 'cleanup'], failure])
-        for (const name of [step, 'cleanup']) expect(lineOf(name)).toMatch(new RegExp(`stopped waiting.*${cause}`))
+        for (const name of [step, 'cleanup']) expect(lineOf(name)).toMatch(new RegExp(`stopped waiting.*${String(cause)}`))
         expect([...proxy.instances.values()].map(({ terminated }) => terminated)).toEqual([false, true, true])
         expect(ids().map((id) => lineOf('cleanup').includes(`instance ${id} in`))).toEqual([true, false, false])
         await ec2(remove(ids()[0]))
@@ -151,7 +147,7 @@ withAws('aws', () =>
       it("uses the backend's type if the small one does not fit its image, but never with --type", async (context) => {
         const query = 'describe-images --owners amazon --filters Name=architecture,Values=arm64 --query Images[0].ImageId'
         const { proxy, ec2, ok, cli, rehearse } = await open(context)
-        await ok(`backend update aws --set types=c7g.large --set allowedTypes=t3.micro --set image=${await ec2(query)}`.split(' '))
+        await ok(`backend update aws --set types=c7g.large --set allowedTypes=t3.micro --set image=${String(await ec2(query))}`.split(' '))
         const chosen = await cli('backend test aws --full --yes --type t3.micro'.split(' '))
         expect([chosen.status, checksWith('failed', chosen.out), proxy.instances.size]).toEqual([1, ['create'], 0])
         const { out, err } = await rehearse()
