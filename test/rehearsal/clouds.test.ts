@@ -124,6 +124,8 @@ withAws('moto', () =>
         const azure = await startAzure({ tls: true })
         const vms = []
         azure.fake.lag = 0
+        // The guide creates it with the Azure CLI.
+        azure.fake.groups.add('leasehold-leases')
         const out = await onFake(context, 'azure', azure, (boot) => {
           azure.inject(async ({ line, path }, forward) => {
             if (!/^PUT .*\/virtualMachines\//.test(line)) return undefined
