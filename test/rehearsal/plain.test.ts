@@ -59,9 +59,13 @@ it('reports only fixed words and numbers, and refuses a bad path before it creat
   cloud.addFault({ operation: 'list', effect: 'denied', count: null, lengthMs: null, page: null, location: 'sim-b', kind: 'disk' })
   const { out } = await cli('backend test secret-name --report report.json'.split(' '))
   const report = readFileSync(join(folder, 'report.json'), 'utf8')
-  for (const secret of ['secret-name', 'sim-b', 'i-0000', 'lh_', 'permission'])
+  for (const secret of ['secret-name', 'sim-b', 'i-0000', 'lh_', 'is missing'])
     expect([secret, out.includes(secret), report.includes(secret)]).toEqual([secret, true, false])
-  expect(JSON.parse(report)).toMatchObject({ passed: false, checks: expect.arrayContaining([{ check: 'sweep', result: 'warning' }]) })
+  expect(JSON.parse(report)).toMatchObject({
+    passed: false,
+    failure: 'permission',
+    checks: expect.arrayContaining([{ check: 'sweep', result: 'warning' }]),
+  })
 })
 
 it("refuses --full if the credentials reach another account than the coordinator's backend has recorded", async (context) => {
