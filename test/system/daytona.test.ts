@@ -117,7 +117,7 @@ withGateway('daytona', () => {
     expect(daytona.sandboxes.size).toBe(1)
   })
 
-  it('reports a copy and a failed deletion, and writes the API key nowhere', async () => {
+  it('reports a copy and a hidden sandbox, and writes the API key nowhere', async () => {
     await setUp('brokered', { marginSeconds: 0 })
     await warmUp()
     const [sandbox] = daytona.sandboxes.values()
@@ -129,9 +129,9 @@ withGateway('daytona', () => {
     const faults = [refusal(409, `state change in progress for ${apiKey}`)]
     daytona.inject(({ method }) => method === 'DELETE' && faults.pop())
     await ok('stop', id, '--no-wait')
-    await until(async () => (await ok('status', id, '--json')).includes('the runner is unreachable'), 'the failure is reported', 60_000)
-    const [lease] = JSON.parse(await ok('list', '--json'))
-    expect([lease.cleanup.state === 'gone', copy.state]).toEqual([false, 'started'])
+    await until(async () => JSON.parse(await ok('status', id, '--json')).cleanup.state === 'gone', 'the removal ends', 60_000)
+    expect(await ok('receipt', id)).toMatch(/Hidden by the provider, not deleted.*the runner is unreachable/s)
+    expect(copy.state).toBe('started')
     const events = await ok('events', '--json')
     // The coordinator renames its temporary mark files at any moment.
     const files = readdirSync(root, { withFileTypes: true }).filter((one) => one.isFile() && !one.name.includes('.mark.'))

@@ -208,9 +208,9 @@ export const ReceiptRemoval = component(
   {
     removalID: text(),
     state: oneOf(removalStates),
-    verdict: oneOf(['deleted', 'gone', 'already-absent', 'called', 'not-called', 'unknown'], {
+    verdict: oneOf(['deleted', 'hidden', 'gone', 'already-absent', 'called', 'not-called', 'unknown'], {
       description:
-        'deleted: a call was accepted, and absence is verified; gone: calls were made, none is known to have been accepted, and absence is verified; already-absent: absence is verified without any call; called: calls were made, and nothing is verified; not-called: no call was made; unknown: some of its audit records are missing.',
+        'deleted: a call was accepted, and absence is verified; hidden: the provider hid the resource instead of deleting it; gone: calls were made, none is known to have been accepted, and absence is verified; already-absent: absence is verified without any call; called: calls were made, and nothing is verified; not-called: no call was made; unknown: some of its audit records are missing.',
     }),
     summary: text(),
     name: text(),

@@ -130,6 +130,7 @@ export const receiptText = (receipt: ReceiptView): string[] => [
 
 const results: Record<ReceiptRemovalView['verdict'], string> = {
   deleted: 'Deleted by Leasehold.',
+  hidden: 'Hidden by the provider, not deleted.',
   gone: 'Gone, but it is unknown whether a Leasehold call caused it.',
   'already-absent': 'Already gone before Leasehold requested a deletion.',
   called: 'Deletion was requested, but is not verified.',
@@ -167,6 +168,7 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
   const resources = one.resources.map((resource) => `${resource.kind} ${resource.nativeID} in ${resource.location}${remark(resource)}`)
   return [
     ['Result:', `${resultText(one)}${one.goneAt === null || one.verdict === 'unknown' ? '' : ` Verified at ${one.goneAt}.`}`],
+    ...labelled('Hidden:', one.verdict === 'hidden' ? one.proofs.map(({ proof }) => proof) : []),
     ...labelled('Ended:', one.endedBefore === undefined ? [] : [one.endedBefore]),
     ...labelled('Resources:', firstFew(resources)),
     ...labelled('Unconfirmed:', one.absences),

@@ -46,7 +46,7 @@ const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
   released: 'the lease was released',
   expired: 'the lease expired',
   cancelled: 'creation was cancelled',
-  'create-interrupted': 'creation was interrupted, and the client could no longer receive the result',
+  'create-interrupted': 'the create did not complete',
   leftover: 'an earlier create attempt left the resource behind',
   vanished: 'the machine vanished during its lease',
   'box-ended': 'the box ended during its lease, and could not run again',
@@ -67,6 +67,12 @@ const reasonText = (reason: string): string =>
   Object.hasOwn(verdictReasons, reason) ? verdictReasons[reason as keyof typeof verdictReasons].text : ''
 /** Empty if this version does not know the cause. */
 const causeText = (cause: string): string => (Object.hasOwn(causes, cause) ? causes[cause as keyof typeof causes] : reasonText(cause))
+
+const causeTextOf = ({ removal: { cause }, evidence, attempt }: ReceiptInput): string => {
+  if (cause === 'expired' && evidence?.direct) return `${evidence.direct.why}; claim revision ${evidence.direct.claimRevision}`
+  if (cause === 'create-interrupted' && attempt?.error) return `${causeText(cause)}: ${redact(attempt.error)}`
+  return causeText(cause)
+}
 
 const recordOf = (chained: Chained, record: AuditRecord): ReceiptRecordView => chained.get(record.id) as ReceiptRecordView
 
@@ -183,9 +189,10 @@ const resourcesOf = ({ removal, attempt }: ReceiptInput): ReceiptResourceView[] 
 
 const wasAccepted = (call: ReceiptCallView): boolean => call.answer?.kind === 'accepted' || call.answer?.kind === 'gone'
 
-const verdictOf = (removal: RemovalRow, calls: readonly ReceiptCallView[], missing: readonly string[]): ReceiptVerdict => {
+const verdictOf = ({ removal, records }: ReceiptInput, calls: readonly ReceiptCallView[], missing: readonly string[]): ReceiptVerdict => {
   if (missing.length > 0) return 'unknown'
   if (removal.state !== 'gone') return calls.length > 0 ? 'called' : 'not-called'
+  if (records.some((record) => record.kind === 'proof' && bodyOf(record)['hidden'] === true)) return 'hidden'
   if (calls.length === 0) return 'already-absent'
   return calls.some(wasAccepted) ? 'deleted' : 'gone'
 }
@@ -294,6 +301,8 @@ const summaryOf = (
   switch (verdict) {
     case 'deleted':
       return `${what} was deleted (${asked}); ${proved}`
+    case 'hidden':
+      return `${what} was hidden, not deleted, by the provider; checked at ${proof?.at}: ${proof?.proof}`
     case 'gone':
       return `${what} is gone, but it is unknown whether a Leasehold call deleted it (${asked}); ${proved}`
     case 'already-absent':
@@ -350,7 +359,7 @@ export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
   const proofs = (own.length > 0 || removal.state !== 'gone' ? own : input.siblingProofs).map((record) => proofView(chained, record))
   const resources = resourcesOf(input)
   const missing = missingRecords(removal, input.records, input.siblingProofs, chained)
-  const verdict = verdictOf(removal, calls, missing)
+  const verdict = verdictOf(input, calls, missing)
   const { about, byOthers } = subjectsOf(removal, verdict, resources, calls)
   const namesOf = (some: readonly ReceiptResourceView[]): string => some.map((one) => `${one.kind} ${keyOf(removal, one)}`).join(', ')
   const what = resources.length === 0 ? `the box of ${removal.name}` : namesOf(about)
@@ -374,10 +383,7 @@ export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
     attemptID: removal.attempt_id,
     attemptNumber: attempt?.number ?? null,
     cause: removal.cause,
-    causeText:
-      removal.cause === 'expired' && evidence?.direct
-        ? `${evidence.direct.why}; claim revision ${evidence.direct.claimRevision}`
-        : causeText(removal.cause),
+    causeText: causeTextOf(input),
     orderedBy: evidence?.orderedBy ?? null,
     orderedAt: iso(removal.opened_at),
     resources,

@@ -116,10 +116,11 @@ export const recordOutcomes = (tx: Tx, outcomes: readonly Outcome[]): Promise<vo
 export const recordProofs = (tx: Tx, proofs: readonly (readonly [RemovalRow, Proof])[]): Promise<void> =>
   appendAudit(
     tx,
-    proofs.map(([removal, { identity, proof }]) =>
+    proofs.map(([removal, { identity, proof, isHidden }]) =>
       recordOf(removal, auditId(tx), 'proof', {
         absent: identity,
         proof: redact(proof),
+        ...(isHidden && { hidden: true }),
         evidence: removal.started_at === null ? evidenceIn(removal) : null,
       }),
     ),

@@ -73,7 +73,7 @@ export const afterRefusal = (facts: Facts, member: Member, refusal: Refusal): St
 export const finishAfterGone = ({ member, read: before }: DeleteStep, after: ReadResult): FinishStep | null => {
   if (after.kind !== 'absent') return null
   const all = new Map([...before.contradictions, ...after.contradictions].map((one) => [`${one.location}/${one.nativeId}`, one]))
-  return { kind: 'finish', proofs: [{ identity: member, proof: after.proof }], contradictions: [...all.values()] }
+  return { kind: 'finish', proofs: [{ identity: member, proof: after.proof, isHidden: after.isHidden }], contradictions: [...all.values()] }
 }
 
 /** The call was accepted and the member still shows. It has failed after five minutes, or after an hour if the provider reports it as deleting. */

@@ -21,6 +21,8 @@ export interface Absent {
   contradictions: Contradiction[]
   /** The provider still lists the resource as terminated. */
   terminated?: { reason: string | null; at?: number }
+  /** The provider has hidden the resource instead of deleting it. */
+  isHidden?: true
 }
 
 export type ReadResult =

@@ -68,6 +68,7 @@ export interface Facts {
 export interface Proof {
   identity: Member
   proof: string
+  isHidden?: true | undefined
 }
 
 type SimpleRead = Exclude<keyof Reads, 'machine' | 'operationError'>
@@ -176,7 +177,11 @@ export const absentAmong = (states: MemberStates): { member: Member; state: Abse
 /** @returns null unless every member is absent */
 export const finishIfAbsent = (states: MemberStates, proofOf = (_: Member, state: Absent): string => state.proof): FinishStep | null => {
   const absent = absentAmong(states)
-  const [first, ...others] = absent.map(({ member, state }) => ({ identity: member, proof: proofOf(member, state) }))
+  const [first, ...others] = absent.map(({ member, state }) => ({
+    identity: member,
+    proof: proofOf(member, state),
+    isHidden: state.isHidden,
+  }))
   if (first === undefined || absent.length < states.length) return null
   return { kind: 'finish', proofs: [first, ...others], contradictions: absent.flatMap(({ state }) => state.contradictions) }
 }

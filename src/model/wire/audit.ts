@@ -178,9 +178,9 @@ export interface ReceiptProofView {
 /**
  * deleted: a call was accepted, and absence is verified; gone: calls were made, none is known to have been accepted, and absence
  * is verified; already-absent: absence is verified without any call; called: calls were made, and nothing is verified; not-called:
- * no call was made; unknown: some of its audit records are missing.
+ * no call was made; unknown: some of its audit records are missing; hidden: the provider hid the resource instead of deleting it.
  */
-export type ReceiptVerdict = 'deleted' | 'gone' | 'already-absent' | 'called' | 'not-called' | 'unknown'
+export type ReceiptVerdict = 'deleted' | 'hidden' | 'gone' | 'already-absent' | 'called' | 'not-called' | 'unknown'
 
 /** One removal: its basis, its provider calls and how the deletion was verified. */
 export interface ReceiptRemovalView {
@@ -189,7 +189,7 @@ export interface ReceiptRemovalView {
   /**
    * deleted: a call was accepted, and absence is verified; gone: calls were made, none is known to have been accepted, and absence
    * is verified; already-absent: absence is verified without any call; called: calls were made, and nothing is verified; not-called:
-   * no call was made; unknown: some of its audit records are missing.
+   * no call was made; unknown: some of its audit records are missing; hidden: the provider hid the resource instead of deleting it.
    */
   verdict: ReceiptVerdict
   summary: string

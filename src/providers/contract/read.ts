@@ -30,6 +30,8 @@ export type ReadOutcome = Rated &
          * `boot` applies if the box never became ready. `at` is when its billing ended, in ms, if the service reports that.
          */
         terminated?: { reason: string | null; boot?: BootFailure; at?: number }
+        /** The service has hidden the resource instead of deleting it, and no call can do more. Only for a box that is one resource. */
+        isHidden?: true
       }
     /** What exists does not match the identity. `isOriginalGone`: another immutable id has the name, and resources cannot be renamed. */
     | { kind: 'replaced'; why: string; isOriginalGone?: boolean }

@@ -88,6 +88,9 @@ const sender = async (config: DaytonaConfig, key: string, { signal, charge }: Ca
   }
 }
 
+const selfHosted =
+  "the server did not name the API key's organization, as a self-hosted one never does. Set the endpoint to https://app.daytona.io/api, because only the hosted service is supported"
+
 export const describeKey = (send: Send): Promise<ApiKeyList> => send('read', ({ keys }) => keys.getCurrentApiKey())
 
 export const connect = (config: DaytonaConfig): ((context: CallContext) => Promise<Daytona>) => {
@@ -102,7 +105,7 @@ export const connect = (config: DaytonaConfig): ((context: CallContext) => Promi
       operation === 'read' ? retryRead(context.signal, () => once(operation, request)) : once(operation, request)
     if (known?.key !== key) {
       const { organizationId } = await describeKey(send)
-      if (!organizationId) throw new Error("Daytona did not name the API key's organization. Check the endpoint, or upgrade that server")
+      if (!organizationId) throw new Error(selfHosted)
       known = { key, scope: scopeOf(organizationId) }
     }
     return { config, scope: known.scope, send }

@@ -9,7 +9,7 @@ import { defaultTiming, fallbackRegion, parseDaytonaConfig } from './config.ts'
 import { choicesOf, createSandbox, placementsOf } from './create.ts'
 import { checkBackend } from './doctor.ts'
 import { findSandboxes, listRegions, readSandbox } from './read.ts'
-import { pollRemoval, removeSandbox } from './remove.ts'
+import { removeSandbox } from './remove.ts'
 import { kind } from './resources.ts'
 import { outputOf, pollSetup, setupOperation } from './setup.ts'
 import { rearm, relabel } from './update.ts'
@@ -52,8 +52,9 @@ export const createDaytonaProvider = (): Provider => {
     }),
     read: async (resource, given, context) => readSandbox(await open(given, context), resource),
     outputOf: async (resource, words, given, context) => outputOf(await open(given, context), resource, words),
+    // Earlier versions also stored an operation for a deletion.
     poll: async (resource, operation, given, context) =>
-      (operation === setupOperation ? pollSetup : pollRemoval)(await open(given, context), resource),
+      operation === setupOperation ? pollSetup(await open(given, context), resource) : { kind: 'done' },
 
     topology: () => oneMember(kind),
     remove: async (resource, given, context) => removeSandbox(await open(given, context), resource),

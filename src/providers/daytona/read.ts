@@ -1,4 +1,4 @@
-/** Reads and listings. A read hides a sandbox whose deletion failed, and a listing lags, so absence needs both. */
+/** Reads and listings. Only a listing tells a hidden sandbox from a deleted one, and a listing lags, so absence needs both. */
 import type { SandboxApi } from '@daytona/api-client'
 import { errorText } from '../../lib/redact.ts'
 import { hasCode } from '../cloud/errors.ts'
@@ -6,21 +6,32 @@ import { allPages, listAcross, pagesOf } from '../cloud/pages.ts'
 import { isListed, ownerTag } from '../cloud/tags.ts'
 import type { FoundResource, ListedResource, ListingItem, ReadOutcome, ResourceIdentity } from '../contract.ts'
 import type { Daytona } from './client.ts'
-import { describe, kind, nameOf, type Described } from './resources.ts'
+import { describe, isHidden, kind, nameOf, type Described } from './resources.ts'
 
 const withoutDestroyed = (sandboxes: Described[]): Described[] => sandboxes.filter(({ state }) => state !== 'destroyed')
 
-/** Covers all regions, and includes failed deletions. Daytona matches `id` as a prefix. */
-export const listing = ({ send, config }: Daytona, filter: { id?: string; labels?: string } = {}): AsyncGenerator<Described[]> =>
+interface Filter {
+  /** Matched as a prefix. */
+  id?: string
+  labels?: string
+  includesHidden?: true
+}
+
+/** The position of `sort` among the client's parameters. The default order, by latest activity, skips a sandbox that is used between pages. */
+const sortPosition = 28
+
+/** Covers all regions. */
+export const listing = ({ send, config }: Daytona, { id, labels, includesHidden }: Filter = {}): AsyncGenerator<Described[]> =>
   pagesOf(async (cursor) => {
-    const query: Parameters<SandboxApi['listSandboxes']> = [undefined, cursor, config.pageSize, filter.id, undefined, filter.labels, true]
+    const query: Parameters<SandboxApi['listSandboxes']> = [undefined, cursor, config.pageSize, id, undefined, labels, includesHidden]
+    query[sortPosition] = 'createdAt'
     const page = await send('read', ({ sandboxes }) => sandboxes.listSandboxes(...query))
     if (!Array.isArray(page.items)) throw new Error('Daytona returned a listing without items')
     return { items: withoutDestroyed(page.items), next: page.nextCursor ?? undefined }
   })
 
 export const listed = async (daytona: Daytona, id: string): Promise<Described | undefined> =>
-  (await allPages(listing(daytona, { id }))).find((sandbox) => sandbox.id === id)
+  (await allPages(listing(daytona, { id, includesHidden: true }))).find((sandbox) => sandbox.id === id)
 
 /** A wrong path is also a 404, but its message does not say "not found" after the key. */
 export const isMissing = (error: unknown, idOrName: string): boolean =>
@@ -35,7 +46,10 @@ export const get = ({ send }: Daytona, idOrName: string): Promise<Described | un
     },
   )
 
-export type Sighting = { kind: 'absent' } | { kind: 'replaced'; why: string } | { kind: 'read' | 'onlyListed'; sandbox: Described }
+export type Sighting =
+  | { kind: 'absent'; hidden?: Described }
+  | { kind: 'replaced'; why: string }
+  | { kind: 'read' | 'onlyListed'; sandbox: Described }
 
 /** Throws for an identity of another organization, in which a "not found" would prove nothing. */
 export const locate = async (daytona: Daytona, resource: ResourceIdentity): Promise<Sighting> => {
@@ -49,6 +63,7 @@ export const locate = async (daytona: Daytona, resource: ResourceIdentity): Prom
   // Daytona also accepts a name in place of an id.
   if (found.immutableId !== id || found.nativeId !== nativeId || found.location !== location)
     return { kind: 'replaced', why: `${id} is sandbox ${found.nativeId} (${found.immutableId}) in ${found.location}` }
+  if (isHidden(sandbox)) return { kind: 'absent', hidden: sandbox }
   return { kind: read ? 'read' : 'onlyListed', sandbox }
 }
 
@@ -56,6 +71,11 @@ export const readSandbox = async (daytona: Daytona, resource: ResourceIdentity):
   const seen = await locate(daytona, resource)
   if (seen.kind === 'replaced') return seen
   if (seen.kind !== 'absent') return { kind: 'present', found: describe(daytona, seen.sandbox), contradictions: [] }
+  if (seen.hidden) {
+    const { state, errorReason } = seen.hidden
+    const proof = `Daytona keeps the sandbox in the state ${state}, unmetered, until it purges it: ${errorReason ?? 'no reason given'}`
+    return { kind: 'absent', proof, contradictions: [], terminated: { reason: null }, isHidden: true }
+  }
   const proof = `Daytona has no sandbox ${resource.immutableId}, and a listing that includes failed deletions does not show it`
   return { kind: 'absent', proof, contradictions: [] }
 }

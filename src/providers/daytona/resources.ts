@@ -27,7 +27,11 @@ const originalName = ({ name, desiredState }: Described): string =>
 export const tokenOf = (sandbox: Described): string | null => /^leasehold-([0-9a-f]{32})$/.exec(originalName(sandbox))?.[1] ?? null
 
 const hasFailed = ({ state }: Described): boolean => state === 'error' || state === 'build_failed'
-export const deletionFailed = (sandbox: Described): boolean => sandbox.desiredState === 'destroyed' && hasFailed(sandbox)
+/**
+ * Daytona never deletes a sandbox that has failed, before or during its deletion. It hides it from reads and ordinary listings, stops
+ * metering it, and purges its record days later.
+ */
+export const isHidden = (sandbox: Described): boolean => sandbox.desiredState === 'destroyed' && hasFailed(sandbox)
 export const isGoing = (sandbox: Described): boolean =>
   (sandbox.desiredState === 'destroyed' || sandbox.state === 'destroying') && !hasFailed(sandbox)
 
@@ -37,7 +41,6 @@ const downStates: readonly unknown[] = ['stopping', 'stopped', 'archiving', 'arc
 export const whyDown = (sandbox: Described): string | null => {
   const name = `sandbox ${originalName(sandbox)}`
   const reason = sandbox.errorReason ?? 'no reason given'
-  if (deletionFailed(sandbox)) return `Daytona failed to delete ${name}: ${reason}`
   if (hasFailed(sandbox)) return `${name} failed: ${reason}`
   if (isGoing(sandbox)) return `${name} is being deleted`
   return downStates.includes(sandbox.state) ? `${name} is ${sandbox.state}` : null

@@ -89,7 +89,7 @@ describe('create', () => {
 })
 
 describe('absence', () => {
-  it.each([true, false])('is verified only if the deletion succeeded (fails: %s), also while the listing lags', async (fails) => {
+  it.each([true, false])('waits for a lagging listing, which tells a hidden sandbox (%s) from a deleted one', async (fails) => {
     const resource = await make()
     daytona.deletionsFail = fails
     const catchUp = daytona.freezeListing()
@@ -97,10 +97,16 @@ describe('absence', () => {
     await expect.poll(() => sandboxOf(resource)?.state).not.toBe('destroying')
     expect([(await read(resource)).kind, (await remove(resource)).kind]).toEqual(['present', 'notBefore'])
     catchUp()
-    expect(await read(resource)).toMatchObject(fails ? { found: { resource, existence: 'exists' } } : { kind: 'absent' })
-    const blocked = { kind: 'blocked', by: expect.stringContaining('the runner is unreachable') }
-    expect(await remove(resource)).toMatchObject(fails ? blocked : { kind: 'gone' })
-    expect((await listAll(provider, config)).resources.map((one) => one.resource)).toEqual(fails ? [resource] : [])
+    const { kind, isHidden = false } = await read(resource)
+    expect([kind, isHidden, (await remove(resource)).kind]).toEqual(['absent', fails, 'gone'])
+    expect((await listAll(provider, config)).resources).toEqual([])
+  })
+
+  it('is not suggested by a listing during which a sandbox is used', async () => {
+    const resources = [await make(), await make(), await make()]
+    const useAll = () => resources.forEach((one) => daytona.change(sandboxOf(one), { lastActivityAt: '2999-01-01T00:00:00.000Z' }))
+    daytona.inject(({ query }) => query.cursor && useAll())
+    expect((await listAll(provider, { ...config, pageSize: 1 })).resources).toHaveLength(3)
   })
 
   it('finds a sandbox that is not listed yet, and deletes it only once it is', async () => {
@@ -244,6 +250,12 @@ describe('the API key', () => {
     expect(await scopeWith('dtn_expired')).toMatchObject({ error: expect.stringContaining('rejected the API key') })
     expect(await scopeWith(apiKey)).toMatchObject({ kind: 'known' })
     expect(() => provider.parseConfig({ apiKeyVariable: apiKey })).toThrow(/^apiKeyVariable must be the upper-case name of a variable$/)
+  })
+
+  it('has no organization on a self-hosted server, which doctor calls unsupported', async () => {
+    daytona.inject(({ path }) => path === '/api-keys/current' && { status: 200, body: { name: 'test', permissions: daytona.permissions } })
+    const [{ level, message, remedy }] = await provider.doctor(config, context())
+    expect([level, `${message}. ${remedy}`]).toEqual(['error', expect.stringMatching(/^(?!.*upgrade).*only the hosted service/)])
   })
 
   it('is checked by doctor, as are the snapshots', async () => {

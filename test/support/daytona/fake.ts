@@ -14,7 +14,8 @@ export const refusal = (status, message, headers = {}) => ({
 })
 const ok = (body) => ({ status: 200, body })
 const inMinutes = (minutes) => new Date(Date.now() + minutes * 60_000).toISOString()
-const deletionFailed = ({ state, desiredState }) => state === 'error' && desiredState === 'destroyed'
+const hasFailed = ({ state }) => state === 'error' || state === 'build_failed'
+const isHidden = (sandbox) => hasFailed(sandbox) && sandbox.desiredState === 'destroyed'
 const small = { cpu: 1, memory: 1, disk: 3 }
 const snapshots = new Map([
   ['daytona-small', small],
@@ -60,7 +61,7 @@ export const startDaytona = async () => {
     sandboxes.set(sandbox.id, sandbox)
     peakMachines = Math.max(peakMachines, sandboxes.size)
     const access = { public: false, networkBlockAll: false, toolboxProxyUrl: endpoint.replace(/api$/, 'toolbox') }
-    const times = { createdAt: inMinutes(0), autoDestroyAt: ttlMinutes ? inMinutes(ttlMinutes) : undefined }
+    const times = { createdAt: inMinutes(0), lastActivityAt: inMinutes(0), autoDestroyAt: ttlMinutes ? inMinutes(ttlMinutes) : undefined }
     return change(sandbox, { ...access, ...times, state: 'started', desiredState: 'started' })
   }
 
@@ -90,17 +91,23 @@ export const startDaytona = async () => {
     await fake.onCreate?.(sandbox)
     return ok({ ...sandbox, state: 'creating' })
   }
-  const list = ({ id = '', labels = '{}', includeErroredDeleted, cursor = '', limit = '100' }) => {
+  /** Latest first. The cursor is the position of the page's last sandbox. */
+  const list = ({ id = '', labels = '{}', includeErroredDeleted, cursor, limit = '100', sort = 'lastActivityAt' }) => {
+    const positionOf = (one) => `${one[sort]} ${one.id}`
     const matching = [...index.values()]
-      .filter((one) => one.id > cursor && one.id.startsWith(id) && (includeErroredDeleted === 'true' || !deletionFailed(one)))
+      .filter((one) => cursor === undefined || positionOf(one) < cursor)
+      .filter((one) => one.id.startsWith(id) && (includeErroredDeleted === 'true' || !isHidden(one)))
       .filter((one) => Object.entries(JSON.parse(labels)).every(([key, value]) => one.labels[key] === value))
-      .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+      .toSorted((a, b) => (positionOf(a) < positionOf(b) ? 1 : -1))
     const items = matching.slice(0, Number(limit))
-    return ok({ items, nextCursor: matching.length > items.length ? items.at(-1).id : null })
+    return ok({ items, nextCursor: matching.length > items.length ? positionOf(items.at(-1)) : null })
   }
   const remove = (sandbox) => {
     if (sandbox.state === 'destroying' || sandbox.state === 'creating') return refusal(409, 'Sandbox state change in progress')
-    change(sandbox, { name: `DESTROYED_${sandbox.name}_${Date.now()}`, state: 'destroying', desiredState: 'destroyed' })
+    change(sandbox, { name: `DESTROYED_${sandbox.name}_${Date.now()}`, desiredState: 'destroyed' })
+    // The server never acts on a failed sandbox again. It only purges the record, days later.
+    if (hasFailed(sandbox)) return ok(sandbox)
+    change(sandbox, { state: 'destroying' })
     const finish = () =>
       fake.deletionsFail ? change(sandbox, { state: 'error', errorReason: 'the runner is unreachable' }) : drop(sandbox)
     setTimeout(finish, 5)
@@ -133,7 +140,7 @@ export const startDaytona = async () => {
     if (needed && !fake.permissions.includes(needed)) return refusal(403, 'Access denied')
     if (key === undefined) return method === 'POST' ? create(body) : list(query)
     const sandbox = sandboxes.get(key) ?? [...sandboxes.values()].find(({ name }) => name === key)
-    if (!sandbox || deletionFailed(sandbox)) return refusal(404, `Sandbox with ID or name ${key} not found`)
+    if (!sandbox || isHidden(sandbox)) return refusal(404, `Sandbox with ID or name ${key} not found`)
     if (action === 'labels') return ok({ labels: change(sandbox, { labels: body.labels }).labels })
     if (action === 'ttl') return setTtl(sandbox, Number(value))
     if (action === 'ssh-access') return issueToken(sandbox, query.expiresInMinutes)
