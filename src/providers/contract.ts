@@ -96,6 +96,8 @@ export interface Provider extends Timing {
   readonly backstopEndsStopped?: true
   /** Listings do not show a machine's `power`, so sweeps read each orphaned machine. */
   readonly powerNeedsRead?: true
+  /** All types of a region share one spot quota, so `spotFallback` skips the others after a quota refusal. */
+  readonly hasOneSpotQuota?: true
   /** The provider calls `context.charge` before each request. Otherwise each method call counts as one request. */
   readonly countsRequests?: true
   /**

@@ -49,6 +49,23 @@ export const removalsOfAttempt = (session: Session, attemptId: AttemptId): Promi
 export const openRemovalsOf = async (session: Session, attemptIds: readonly AttemptId[]): Promise<RemovalRow[]> =>
   (await rowsIn(session, 'removals', 'attempt_id', attemptIds)).filter((row) => isOpenRemoval(row.state))
 
+/** The removals of failed attempts' leftovers in one location that are neither blocked nor failing. */
+export const progressingLeftovers = (
+  { db }: Session,
+  { scope, location }: Pick<RemovalRow, 'scope' | 'location'>,
+): Promise<Pick<RemovalRow, 'instance_id'>[]> =>
+  db
+    .selectFrom('removals')
+    .select('instance_id')
+    .where(isInState('open'))
+    .where('cause', '=', 'leftover')
+    .where('scope', '=', scope)
+    .where('location', '=', location)
+    .where('due_at', 'is not', null)
+    .where('held_by', 'is', null)
+    .where('failures', '=', 0)
+    .execute()
+
 /** Hands a terminating instance over to the sweeps once it has an exhausted removal and no open one. The caller has its lock. */
 export const markGaveUp = async (tx: Tx, instanceIds: readonly string[]): Promise<void> => {
   if (instanceIds.length === 0) return

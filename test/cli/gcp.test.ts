@@ -59,15 +59,19 @@ it('falls back to the next zone, and says that a machine without a service accou
 })
 
 it.each(['direct', 'brokered'])('falls back from spot to on-demand, says so, and reuses that machine: %s', async (mode) => {
-  await setUp(mode, { zones: 'us-central1-a', types: 'e2-micro', spotFallback: true })
-  const failures = [[403, 'QUOTA_EXCEEDED']]
+  await setUp(mode, { zones: 'us-central1-a', spotFallback: true })
+  gcp.useNewAccount()
+  const failures = [
+    [403, 'QUOTA_EXCEEDED'],
+    [503, 'ZONE_RESOURCE_POOL_EXHAUSTED'],
+  ]
   gcp.failure = (type) => (type === 'insert' ? failures.shift() : undefined)
   const line = 'warmup --provider gcp --spot --reuse dev --slug mine'
   expect(await cli(line)).toMatchObject({ status: 0, err: expect.stringContaining('fell back to an on-demand machine') })
   expect(await cli(line)).toMatchObject({ status: 0, err: expect.not.stringMatching(/fell back|differs/) })
   expect((await cli('status mine')).out).toContain('fell back')
   expect([...gcp.instances.values()].map(({ scheduling }) => scheduling.provisioningModel === 'SPOT')).toEqual([false])
-  expect((await cli('backend update gcp --set spotFallback=false --json')).out).toMatch(/^(?!.*spotFallback).*e2-micro/s)
+  expect((await cli('backend update gcp --set spotFallback=false --json')).out).toMatch(/^(?!.*spotFallback).*us-central1-a/s)
 })
 
 it('gives one error for an exhausted quota, and leaves nothing', async () => {

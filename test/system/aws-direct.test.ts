@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { boxAt } from '../cli/boxes/box.ts'
 import { cliInProcess, skipDirectWaits } from '../cli/in-process.ts'
 import { awsWorld } from '../providers/aws/support.ts'
-import { lostAnswers, refuseSpot } from '../support/aws/spot.ts'
+import { lostAnswers, marketsUntilFallback, refuseSpot } from '../support/aws/spot.ts'
 import { withAws } from '../support/aws/suite.ts'
 
 withAws('a direct create on aws', () => {
@@ -43,11 +43,12 @@ withAws('a direct create on aws', () => {
   it.each(lostAnswers)('gets one on-demand instance for a refused spot request, and leaves nothing, if %s is lost', async (lost) => {
     const cli = cliInProcess(root, world.proxy.env)
     skipDirectWaits()
-    await cli('backend update aws --set spotFallback=true --set types=t3.micro --set visibilitySeconds=10')
+    await cli('backend update aws --set spotFallback=true --set visibilitySeconds=10')
+    world.proxy.useNewAccount()
     const markets = refuseSpot(world.proxy, lost)
     const created = await cli(`warmup --provider aws --spot --id ${box.id}`)
     expect(created).toMatchObject({ status: 0, err: expect.stringContaining('fell back to an on-demand machine') })
-    expect(markets().join()).toBe(lost === 'the refusal' ? 'spot,spot,on-demand' : 'spot,on-demand')
+    expect(markets()).toEqual(marketsUntilFallback(lost))
     expect(await cli(`stop ${box.id}`)).toMatchObject({ status: 0 })
     expect([world.proxy.instances.size, await left()]).toEqual([1, []])
   })

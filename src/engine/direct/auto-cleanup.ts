@@ -8,7 +8,6 @@ import { type AutoCleanup, type HoldRecord, isFirstReport, waitNotes } from '../
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { stayFor } from '../../model/lease/stay.ts'
-import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { projectFor } from '../actor.ts'
@@ -17,7 +16,7 @@ import type { CreateInput } from '../leases/request.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
 import { dueFactsOf, readHolds, recordedFacts, useOf } from './due.ts'
 import { deletionBlock, findRecord, loadRecord } from './record.ts'
-import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
+import { type DirectRuntime, timeOf, unlessLocked, withClaim } from './runtime.ts'
 
 interface Expired extends DueFacts {
   lease: LeaseRow
@@ -83,11 +82,6 @@ export const expiredBoxes = async (runtime: DirectRuntime, graceMs: number | nul
   }
   return boxes
 }
-
-const unlessLocked = ({ claims }: DirectRuntime, leaseID: string, work: (file: LockedClaim) => Promise<void>): Promise<void> =>
-  claims.locked(leaseID, work, 0).catch((error: unknown) => {
-    if (!(error instanceof ClaimLockTimeout)) throw error
-  })
 
 export interface DueOptions {
   /** The caller's `autoCleanup`. */

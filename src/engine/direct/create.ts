@@ -26,6 +26,7 @@ import { withClaim, type DirectRuntime } from './runtime.ts'
 import { namedDirectly, type NamedOptions, withName } from './reuse.ts'
 import { runSteps, resume } from './run-steps.ts'
 import { finish, orderRollback } from './end.ts'
+import { freeAddresses } from './free-addresses.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, type LeaseRecord } from './record.ts'
 import { viewDirect } from './view.ts'
 
@@ -86,7 +87,12 @@ const untilProvisioned = async (runtime: DirectRuntime, first: LeaseRecord, sign
   for (let stage = ''; record.lease.state === 'provisioning' && stageOf(record) !== stage;) {
     stage = stageOf(record)
     const waitMs = 1000 * (2 * createDeadlineSeconds + (record.attempt.outcome === 'bound' ? bootDeadlineSeconds : 0))
-    record = await runSteps(runtime, first.lease.id, { waitMs, signal, until: (latest) => stageOf(latest) !== stage })
+    record = await runSteps(runtime, first.lease.id, {
+      waitMs,
+      signal,
+      until: (latest) => stageOf(latest) !== stage,
+      beforePause: (latest) => freeAddresses(runtime, latest),
+    })
   }
   return record
 }

@@ -21,6 +21,7 @@ import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from 
 import { timeOf, withClaim, type DirectRuntime } from './runtime.ts'
 import { finish, orderExpiry } from './end.ts'
 import { deletionBlock, loadRecord, requireClaim, type LeaseRecord } from './record.ts'
+import { deleteLeftovers } from './run-steps.ts'
 import { viewDirect } from './view.ts'
 
 export interface DirectHeartbeat extends Touch {
@@ -137,6 +138,7 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     // Other boxes have no address to refresh, and have just been seen running.
     if (isRemote(providerOf(runtime.context, record.lease.provider)) || record.lease.access_warning !== null)
       await runtime.refreshAccess(record.lease, record.attempt)
+    await deleteLeftovers(runtime, record)
     const view = await viewDirect(runtime, leaseID)
     const unarmed = guardWarning(leaseID, observed)
     return unarmed === null ? view : { ...view, accessWarning: unarmed, accessWarningCode: 'guard_unarmed' }

@@ -20,6 +20,12 @@ const dueOf = (table: Due['table'], row: { id: string; due_at: number | null; lo
 const dueRows = ({ instance, removals }: LeaseRecord): Due[] =>
   [...dueOf('instances', instance), ...removals.flatMap((row) => dueOf('removals', row))].toSorted((a, b) => a.at - b.at)
 
+const dueLeftovers = ({ removals }: LeaseRecord): Due[] =>
+  removals
+    .filter(({ cause }) => cause === 'leftover')
+    .flatMap((row) => dueOf('removals', row))
+    .toSorted((a, b) => a.at - b.at)
+
 const step = async (runtime: DirectRuntime, { table, id }: Due, interrupt?: AbortSignal): Promise<void> => {
   const { store, replicaId } = runtime.context
   const locked = await store.write((tx) => lockRow(tx, table, id, replicaId, lockMs))
@@ -44,23 +50,41 @@ export interface RunOptions {
   signal?: AbortSignal
   /** Called before each step; true ends the work. */
   until?: (record: LeaseRecord) => boolean
+  /** Runs only the removals of what failed attempts left behind. */
+  onlyLeftovers?: true
+  /** Awaited before each pause. */
+  beforePause?: (record: LeaseRecord) => Promise<void>
 }
 
 /** Bounds a step that keeps making itself due again. */
 const overtimeMs = 600_000
 
 /** @returns the record once nothing more is due in time */
-export const runSteps = async (runtime: DirectRuntime, leaseID: string, { waitMs, signal, until }: RunOptions): Promise<LeaseRecord> => {
+export const runSteps = async (runtime: DirectRuntime, leaseID: string, options: RunOptions): Promise<LeaseRecord> => {
+  const { waitMs, signal, until, onlyLeftovers, beforePause } = options
   const end = performance.now() + waitMs
   for (;;) {
     const record = await loadRecord(runtime, leaseID)
-    const [next] = dueRows(record)
+    const [next] = onlyLeftovers ? dueLeftovers(record) : dueRows(record)
     if (until?.(record) === true || !next || signal?.aborted === true || performance.now() > end + overtimeMs) return record
     const pauseMs = next.at - (await runtime.context.store.now())
     if (pauseMs <= 0) await step(runtime, next, signal)
     else if (performance.now() + pauseMs > end) return record
-    else await sleep(pauseMs, undefined, { signal }).catch(() => {})
+    else {
+      await beforePause?.(record)
+      await sleep(pauseMs, undefined, { signal }).catch(() => {})
+    }
   }
+}
+
+/** Enough to verify one member's deletion and request the next, and less than the pause before a refused one is retried. */
+const leftoverWaitMs = 10_000
+
+/** Continues to delete what the lease's failed attempts left behind, such as a billed address, if a step of that is due. */
+export const deleteLeftovers = async (runtime: DirectRuntime, record: LeaseRecord): Promise<void> => {
+  const [next] = dueLeftovers(record)
+  if (next && next.at <= (await runtime.context.store.now()))
+    await runSteps(runtime, record.lease.id, { waitMs: leftoverWaitMs, onlyLeftovers: true })
 }
 
 /** Makes the lease's deferred steps due now. */

@@ -119,6 +119,12 @@ export const withClaim = async <T>(runtime: DirectRuntime, leaseID: string, work
   }
 }
 
+/** Skips the work if another command has the claim's lock. */
+export const unlessLocked = ({ claims }: DirectRuntime, leaseID: string, work: (file: LockedClaim) => Promise<void>): Promise<void> =>
+  claims.locked(leaseID, work, 0).catch((error: unknown) => {
+    if (!(error instanceof ClaimLockTimeout)) throw error
+  })
+
 /** The create call of a dead command cannot be running any more, so its deadline need not be awaited. */
 export const releaseDeadCommands = (runtime: DirectRuntime): Promise<string[]> =>
   runtime.context.store.write((tx) => releaseDeadReplicas(tx, runtime.self))

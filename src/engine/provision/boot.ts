@@ -16,7 +16,7 @@ import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
 import { placementsOf, rejectedPlacements, withRejection } from './placement.ts'
-import { showReason } from './prepare.ts'
+import { showReason } from './reason.ts'
 
 export const bootRead = (provider: Provider, found: FoundResource): BootRead => {
   const { readiness, readinessReason: why, readinessCode: code, readinessRetry: retry } = found

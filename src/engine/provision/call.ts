@@ -13,6 +13,7 @@ import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { leaseById } from '../../store/leases.ts'
+import { progressingLeftovers } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import { makeMac } from '../identity/keyring.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -21,10 +22,14 @@ import { bind } from './bound.ts'
 import { attemptEvent, failCreate, insertNextAttempt } from './end.ts'
 import { placementsOf, rejectedPlacements, withRejection } from './placement.ts'
 import { awaitsSetup, lifetimeMs, reload, type ProvisionWork } from './load.ts'
+import { showReason } from './reason.ts'
 import { event, instanceTarget, resolveAbout } from '../record.ts'
 
 /** How long a process takes to restart after a fork. */
 const restartMs = 2_000
+
+/** How soon a create that waits for a public address is called again. */
+const addressRetryMs = 15_000
 
 type Created = Extract<CreateOutcome, { kind: 'created' }>
 
@@ -136,7 +141,21 @@ export const applyCreated = async (tx: Tx, lock: RowLock, work: ProvisionWork, c
   await openRemovals(tx, [{ instance, lease: lease && !isLive(lease.state) ? lease : null, attempt, cause: 'leftover' }])
 }
 
-/** The first call of an attempt created no box. Its companions are deleted, and the next placement is tried if the rejection allows that. */
+/** The refused call created nothing, so the same attempt is called again, and no placement is used up. */
+const awaitAddress = async (tx: Tx, work: ProvisionWork, attempt: AttemptRow, error: string): Promise<void> => {
+  await updateAttempt(tx, attempt.id, { called_at: null, called_by: null, error })
+  await showReason(tx, work, `waiting for a public address in ${attempt.location}, while those of refused machines are deleted`)
+  await tx.db
+    .updateTable('instances')
+    .set(unlocked(tx.now + addressRetryMs))
+    .where('id', '=', work.instance.id)
+    .execute()
+}
+
+/**
+ * The first call of an attempt created no box. Its companions are deleted, and the next placement is tried if the rejection allows that.
+ * A create that lacks a public address first waits for the leftovers of other attempts, which may have one.
+ */
 export const applyRejected = async (
   tx: Tx,
   lock: RowLock,
@@ -150,6 +169,7 @@ export const applyRejected = async (
   const members = companionsOf(attempt)
   // Another worker has taken over, and may have repeated the call. Its lookup settles the attempt.
   if (!fresh && (members.length > 0 || provider.createIsRepeatable)) return
+  if (fresh && outcome.lacksAddress && (await progressingLeftovers(tx, attempt)).length > 0) return awaitAddress(tx, fresh, attempt, error)
   const rejection = outcome.tryElsewhere ? outcome.code : null
   await updateAttempt(tx, attempt.id, { outcome: members.length > 0 ? 'bound' : 'absent', ended_at: tx.now, error, rejection })
   if (!fresh) return

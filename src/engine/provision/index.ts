@@ -29,7 +29,8 @@ import { removeBound } from './bound.ts'
 import { reschedule } from './reschedule.ts'
 import { bootRead, pollBoot } from './boot.ts'
 import { choosePlacement, needsHost, rejectedPlacements } from './placement.ts'
-import { prepareBox, showReason } from './prepare.ts'
+import { prepareBox } from './prepare.ts'
+import { showReason } from './reason.ts'
 import { requestOf } from './request.ts'
 
 const callCreate = async (

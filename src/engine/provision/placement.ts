@@ -1,7 +1,7 @@
 /** Chooses where an attempt creates its box. */
 import { freeHosts } from '../../model/host.ts'
 import { capacityMemoryMs, nextPlacement, type Placement } from '../../model/provision/machine.ts'
-import { type RejectedPlacement, withSpotFallback } from '../../model/provision/spot.ts'
+import { type RejectedPlacement, withSpotRules } from '../../model/provision/spot.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { identityOf, placementOf, rejectedSince, type AttemptRow } from '../../store/attempts.ts'
 import { listHostRecords } from '../../store/hosts.ts'
@@ -24,7 +24,8 @@ export const placementsOf = async (
   const hosts = needsHost(provider, work) ? await listHostRecords(session, instance.project) : []
   const identities = freeHosts(hosts, instance.backend).flatMap((host) => identityOf(host.attempt) ?? [])
   const offered = provider.placements?.(machine, config, identities) ?? [placementOf(attempt)]
-  return withSpotFallback(offered, rejectedPlacements(work), config)
+  const rules = { hasFallback: config['spotFallback'] === true, hasOneSpotQuota: provider.hasOneSpotQuota === true }
+  return withSpotRules(offered, rejectedPlacements(work), rules)
 }
 
 export const rejectedPlacements = ({ attempts }: ProvisionWork): RejectedPlacement[] =>

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
 import type { PrepareOutcome, Provider } from '../../providers/contract.ts'
 import { machineOf, servicesOf } from '../../store/instances.ts'
-import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { applyRejected } from './call.ts'
@@ -11,24 +10,6 @@ import { loadProvision, type ProvisionWork } from './load.ts'
 import { retryAfter } from './lookup.ts'
 
 const reportMs = 500
-
-/** Why the attempt before the current one failed. */
-const retryReason = ({ attempts }: ProvisionWork): string | null => {
-  const { number, error = null } = attempts.at(-2) ?? {}
-  return error === null ? null : `attempt ${number} failed, trying again: ${error}`
-}
-
-/**
- * Shows what the box waits for, or else why it is being created again. Without a terminal, a client prints only the part before the first
- * ": ", so the text has none.
- * @returns whether the text has changed
- */
-export const showReason = async (tx: Tx, work: ProvisionWork, waitsFor: string | null = null): Promise<boolean> => {
-  const text = (waitsFor ?? retryReason(work))?.replaceAll(': ', ' - ') ?? null
-  if (work.lease === null || work.lease.progress === text) return false
-  await tx.db.updateTable('leases').set({ progress: text }).where('id', '=', work.lease.id).execute()
-  return true
-}
 
 /** @returns whether to call `create` now. Otherwise the row has been unlocked. */
 export const prepareBox = async ({ store }: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<boolean> => {

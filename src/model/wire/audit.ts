@@ -176,9 +176,9 @@ export interface ReceiptProofView {
 }
 
 /**
- * deleted: a call was accepted, and absence is verified; gone: calls were made, none is known to have been accepted, and absence
- * is verified; already-absent: absence is verified without any call; called: calls were made, and nothing is verified; not-called:
- * no call was made; unknown: some of its audit records are missing; hidden: the provider hid the resource instead of deleting it.
+ * deleted: a call was accepted, and absence is verified; hidden: the provider hid the resource instead of deleting it; gone: calls
+ * were made, none is known to have been accepted, and absence is verified; already-absent: absence is verified without any call;
+ * called: calls were made, and nothing is verified; not-called: no call was made; unknown: some of its audit records are missing.
  */
 export type ReceiptVerdict = 'deleted' | 'hidden' | 'gone' | 'already-absent' | 'called' | 'not-called' | 'unknown'
 
@@ -187,9 +187,9 @@ export interface ReceiptRemovalView {
   removalID: string
   state: RemovalState
   /**
-   * deleted: a call was accepted, and absence is verified; gone: calls were made, none is known to have been accepted, and absence
-   * is verified; already-absent: absence is verified without any call; called: calls were made, and nothing is verified; not-called:
-   * no call was made; unknown: some of its audit records are missing; hidden: the provider hid the resource instead of deleting it.
+   * deleted: a call was accepted, and absence is verified; hidden: the provider hid the resource instead of deleting it; gone: calls
+   * were made, none is known to have been accepted, and absence is verified; already-absent: absence is verified without any call;
+   * called: calls were made, and nothing is verified; not-called: no call was made; unknown: some of its audit records are missing.
    */
   verdict: ReceiptVerdict
   summary: string

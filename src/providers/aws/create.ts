@@ -12,6 +12,7 @@ import { cloudInit } from '../cloud/user-data.ts'
 import type { CreateContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Account, Ec2 } from './client.ts'
 import { inRegion, keyIn, zonesIn, type AwsConfig } from './config.ts'
+import { spotLaunchError } from './errors.ts'
 import { guestOf } from './guest.ts'
 import { disksOf, forgetImage, isImageGone, resolveImage } from './image.ts'
 import { allocateHost, macImage } from './hosts.ts'
@@ -113,7 +114,7 @@ const runInstance = async (ec2: Ec2, input: RunInstancesRequest, attemptToken: s
     ({ Instances }) => Instances?.[0],
     // An earlier call used the token, with a parameter that has changed since, such as the newest image.
     async (error: unknown) => {
-      if (!hasCode(error, /^Idempotent/)) throw error
+      if (!hasCode(error, /^Idempotent/)) throw input.InstanceMarketOptions ? spotLaunchError(error) : error
       return (await byToken(ec2, 'instance', attemptToken, context).catch(() => []))[0]?.instance
     },
   )

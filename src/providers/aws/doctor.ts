@@ -11,6 +11,7 @@ import type { Account, Action, Ec2 } from './client.ts'
 import { inRegion, type AwsConfig } from './config.ts'
 import { launchRequest, placementsOf, tagged } from './create.ts'
 import { defaultRegion } from './credentials.ts'
+import { spotLaunchError } from './errors.ts'
 import { macImage } from './hosts.ts'
 import { resolveImage } from './image.ts'
 import { findGroup, groupRequest, ruleRequest, vpcOf } from './network.ts'
@@ -31,10 +32,18 @@ const placeholder = (prefix: string): string => `${prefix}-${prefix === 'sir' ? 
 const hasCustomEndpoint = ({ endpoint }: AwsConfig): boolean =>
   Boolean(endpoint ?? (process.env['AWS_ENDPOINT_URL'] || process.env['AWS_ENDPOINT_URL_EC2']))
 
+/** EC2 answers every dry run with an error, so a success means that an emulator has carried out the request. */
+const ignoredDryRun = (action: Action): CloudError =>
+  new CloudError(
+    'failed',
+    'DryRunIgnored',
+    `the endpoint carried out ec2:${action} although it was a dry run, so no further permission was tried. Check the endpoint, and undo any change that this request made`,
+  )
+
 /** Null if the request would have been allowed. */
 const refusalOf = (ec2: Ec2, action: Action, input: object, context: CallContext): Promise<CloudError | null> =>
   ec2.send(action as 'DeleteKeyPair', { ...input, DryRun: true }, context).then(
-    () => null,
+    () => Promise.reject(ignoredDryRun(action)),
     (error: unknown) => {
       if (hasCode(error, /^DryRunOperation$/)) return null
       if (error instanceof CloudError && ['denied', 'refused', 'unsuitable'].includes(error.failure)) return error
@@ -113,7 +122,7 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
    * Tries placeholder ids first. EC2 may refuse those, as it does under a policy that depends on tags; then one of this installation's
    * resources is named instead. Some emulators ignore `DryRun`, so a custom endpoint gets a real id only if it enforces permissions.
    */
-  const dryRun = async (action: Action, input: (id: (prefix: string) => string) => object): Promise<void> => {
+  const dryRun = (action: Action, input: (id: (prefix: string) => string) => object) => async (): Promise<void> => {
     const needed: string[] = []
     const refusal = await refusalOf(
       ec2,
@@ -122,7 +131,7 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
       context,
     )
     if (refusal === null) return
-    if (needed.length === 0) throw refusal
+    if (needed.length === 0) throw action === 'RunInstances' && config.spot ? spotLaunchError(refusal) : refusal
     const mayNameReal = needed.every((prefix) => samples.has(prefix)) && (refusal.failure === 'denied' || !hasCustomEndpoint(config))
     const again = mayNameReal
       ? await refusalOf(
@@ -146,7 +155,7 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
   }
   const runs = [
     dryRun('DescribeRegions', () => ({})),
-    readProtection(),
+    readProtection,
     dryRun('ImportKeyPair', () => key),
     dryRun('CreateTags', retag),
     dryRun('DeleteTags', retag),
@@ -178,7 +187,12 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
     if (refusal?.failure === 'denied') throw refusal
     return refusal === null
   }
-  await Promise.all(runs.map(attempt))
+  // One at a time, so that an endpoint that ignores `DryRun` carries out at most one request.
+  for (const run of runs) {
+    await attempt(run())
+    const ignored = errors.get('DryRunIgnored')
+    if (ignored) return [failed(region, ignored)]
+  }
   const hostChecks: DoctorCheck[] = []
   if (config.macHosts) {
     const release = await attempt(checkHostRelease(ec2, context))

@@ -1,5 +1,6 @@
 /** Classifies the errors of AWS requests, and rewrites the common ones with a next step. */
 import { errorText } from '../../lib/redact.ts'
+import { noSpotAdvice } from '../../model/provision/spot.ts'
 import { CloudError, type Failure } from '../cloud/errors.ts'
 import { connectionProblem } from '../cloud/outbound.ts'
 
@@ -55,6 +56,13 @@ const denial = (code: string, text: string, request: string, region: string): Cl
   return new CloudError('denied', 'PolicyDenied', `AWS denied ${said}. ${next}. ${move}`, `${action} (${blocker})`)
 }
 
+/** A denial does not say which condition failed, and the policy of AWS's Free Plan denies every spot launch. */
+export const spotLaunchError = (error: unknown): unknown => {
+  if (!(error instanceof CloudError) || error.code !== 'PolicyDenied') return error
+  const next = `If the account allows no spot instances, as on the Free Plan, ${noSpotAdvice}; otherwise meet that policy's conditions with the backend's tags, regions or types`
+  return new CloudError('denied', error.code, `AWS denied a spot launch: ${error.action}. ${next}`, error.action)
+}
+
 export const awsError = (error: unknown, action: string, region: string): CloudError => {
   if (error instanceof CloudError) return error
   const { name = 'Error', code: system, $metadata } = error as { name?: string; code?: string; $metadata?: { httpStatusCode?: number } }
@@ -78,5 +86,5 @@ export const awsError = (error: unknown, action: string, region: string): CloudE
   const refusal = generalCodes.test(code) && aboutPlacement.test(text) ? 'unsuitable' : 'refused'
   const failure = failures.find(([pattern]) => pattern.test(code))?.[1] ?? (isRefusal ? refusal : 'failed')
   if (failure === 'denied') return denial(code, text, action, region)
-  return new CloudError(failure, code, explain(failure, code, text, action, region), action)
+  return new CloudError(failure, code === 'AddressLimitExceeded' ? 'NoAddress' : code, explain(failure, code, text, action, region), action)
 }

@@ -1,5 +1,6 @@
 /** Classifies the errors of Azure Resource Manager, and rewrites the common ones with a next step. */
 import { redact } from '../../lib/redact.ts'
+import { noSpotAdvice } from '../../model/provision/spot.ts'
 import { CloudError, type Failure } from '../cloud/errors.ts'
 
 export interface ArmError {
@@ -23,7 +24,7 @@ const failureOf = (status: number, code: string, text: string): Failure => {
   if (status === 401) return 'credentials'
   if (code.endsWith('AuthorizationFailed')) return 'denied'
   if (/AllocationFailed$|^Overconstrained|^SkuNotAvailable$|NotAvailableForSubscription$|^SubnetIsFull$/.test(code)) return 'capacity'
-  if (/Quota|LimitReached$/.test(code) || (code === 'OperationNotAllowed' && /quota/i.test(text))) return 'quota'
+  if (/Quota|LimitReached$|^NoSpot$|^NoAddress$/.test(code) || (code === 'OperationNotAllowed' && /quota/i.test(text))) return 'quota'
   if (status !== 0 && (status < 400 || status >= 500 || status === 408)) return 'failed'
   if (placementCodes.test(code) || aboutPlacement.test(text)) return 'unsuitable'
   return status !== 0 || isPermanent.test(code) ? 'refused' : 'failed'
@@ -31,6 +32,8 @@ const failureOf = (status: number, code: string, text: string): Failure => {
 
 const ownCode = ({ code = 'Unknown', target = '' }: ArmError): string => {
   if (code === 'InvalidParameter' && target === 'vmSize') return 'UnknownType'
+  if (code === 'AzureSpotFeatureNotEnabledForSubscription') return 'NoSpot'
+  if (/PublicIp\w*CountLimitReached$/i.test(code)) return 'NoAddress'
   return code.endsWith('ImageNotFound') || target.startsWith('imageReference') ? 'UnknownImage' : code
 }
 
@@ -40,6 +43,8 @@ const advice: Record<string, string> = {
   credentials: signInAdvice,
   capacity: 'Try another size, zone or region',
   quota: 'Release machines, choose another size with --type, or request an increase on the Quotas page of the Azure portal',
+  NoAddress: 'Release machines, or request more public IP addresses on the Quotas page of the Azure portal',
+  NoSpot: `This subscription has no spot VMs: ${noSpotAdvice}`,
   RequestDisallowedByPolicy: "Meet the policy with the backend's tags, regions, types or privateAddress, or ask its owner for an exemption",
   DenyAssignmentAuthorizationFailed: 'Assigning a role will not help: use another resource group, or ask the owner of the deny assignment',
   VMMarketplaceInvalidInput: planAdvice,

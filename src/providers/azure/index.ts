@@ -108,6 +108,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     writesMac: true,
     writesLabels: true,
     powerNeedsRead: true,
+    hasOneSpotQuota: true,
     countsRequests: true,
 
     parseConfig: (given) => withoutDefaults(configOf(given)),

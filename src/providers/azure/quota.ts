@@ -86,7 +86,8 @@ export const checkQuotas = async (arm: Arm): Promise<DoctorCheck> => {
   const change = open
     ? `update the backend with "--set types=${open.usable.join()}", which the subscription may use in ${open.region}`
     : "change the backend's regions"
-  return quota(obstacles, `${change}, or request an increase on the Quotas page of the Azure portal`)
+  const onDemand = dependsOnSpot(arm.config) ? ', set spot=false' : ''
+  return quota(obstacles, `${change}${onDemand}, or request an increase on the Quotas page of the Azure portal`)
 }
 
 export const checkRegistration = async (arm: Arm, namespace: string): Promise<DoctorCheck[]> => {

@@ -1,5 +1,6 @@
 /** The failure of a request to a cloud, and the outcome that it becomes. */
 import { errorText } from '../../lib/redact.ts'
+import { spotUnavailable } from '../../model/provision/spot.ts'
 import type { BootFailure, Coverage, CreateOutcome, FoundResource, Rated, RemoveOutcome } from '../contract.ts'
 
 /** Only after `failed` may the request have had an effect. `unsuitable` is a refusal of only this type, zone or region. */
@@ -8,7 +9,7 @@ export type Failure = 'throttled' | 'denied' | 'credentials' | 'capacity' | 'quo
 /** The message ends with a next step, in a sentence of its own. Never keep the client library's error: it may hold credentials. */
 export class CloudError extends Error {
   readonly failure: Failure
-  /** The error code of the response, or one of our own, such as `UnknownType` and `UnknownImage`. */
+  /** The error code of the response, or one of our own, such as `UnknownType`, `UnknownImage`, `NoSpot` and `NoAddress`. */
   readonly code: string
   /** The permission that the request needs. */
   readonly action: string
@@ -43,6 +44,7 @@ const rejectionCodes: Record<string, string> = {
   quota: 'quota',
   UnknownType: 'type_unknown',
   UnknownImage: 'image_unknown',
+  NoSpot: spotUnavailable,
 }
 
 const concernsPlacement = ({ failure }: CloudError): boolean => failure === 'capacity' || failure === 'quota' || failure === 'unsuitable'
@@ -52,7 +54,8 @@ export const rejection = (error: unknown): CreateOutcome => {
   if (!(error instanceof CloudError)) return { kind: 'rejected', code: 'create_failed', message: errorText(error) }
   const elsewhere = concernsPlacement(error) || error.failure === 'failed'
   const code = rejectionCodes[error.code] ?? rejectionCodes[error.failure] ?? error.code
-  return { kind: 'rejected', code, message: error.message, ...(elsewhere ? { tryElsewhere: true } : {}), ...rated(error) }
+  const address = error.code === 'NoAddress' ? ({ lacksAddress: true } as const) : {}
+  return { kind: 'rejected', code, message: error.message, ...(elsewhere ? { tryElsewhere: true } : {}), ...address, ...rated(error) }
 }
 
 /** For a create that failed after it was accepted. A refusal will repeat; only a server error or throttling is worth the same request. */

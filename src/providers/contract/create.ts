@@ -78,9 +78,9 @@ export type CreateOutcome = Rated &
       { kind: 'created'; resource: ResourceIdentity; ready: boolean; operation?: string }
     /**
      * The response proves that this call created nothing but the companions it recorded. Set `tryElsewhere` if another placement may
-     * succeed, as after a capacity or regional quota error.
+     * succeed, as after a capacity or regional quota error. Set `lacksAddress` if the quota is that of public addresses.
      */
-    | { kind: 'rejected'; code: string; message: string; tryElsewhere?: true }
+    | { kind: 'rejected'; code: string; message: string; tryElsewhere?: true; lacksAddress?: true }
     /** The owner may or may not exist. */
     | { kind: 'uncertain'; message: string; resource: ResourceIdentity | null }
   )

@@ -10,7 +10,7 @@ import { hex } from '../../../src/lib/ids.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { context as callContext } from '../../../src/plugin/conformance/request.ts'
 import { discardNow } from '../../keeping/support.ts'
-import { lostAnswers, refuseSpot } from '../../support/aws/spot.ts'
+import { lostAnswers, marketsUntilFallback, refuseSpot } from '../../support/aws/spot.ts'
 import { withAws } from '../../support/aws/suite.ts'
 import { sqliteDatabase } from '../../support/databases.ts'
 import { drain, runSweep } from '../../support/drain.ts'
@@ -157,21 +157,25 @@ withAws('leases on aws', () => {
     await elapseUntil(w.engine, 5000, 'the key pairs of the rejected attempts are deleted', async () => (await w.leftovers()).length === 0)
   })
 
-  const withFallback = { spot: true, spotFallback: true, types: 't3.micro' }
+  const openNew = async (settings) => {
+    const w = await open({ spot: true, spotFallback: true, ...settings })
+    w.proxy.useNewAccount()
+    return w
+  }
 
   it.each(lostAnswers)('gets one on-demand instance for a refused spot request, and leaves nothing, if %s is lost', async (lost) => {
-    const w = await open({ ...withFallback, elasticIp: true, visibilitySeconds: 10 })
+    const w = await openNew({ elasticIp: true, visibilitySeconds: 10 })
     const markets = refuseSpot(w.proxy, lost)
     const lease = await w.when((await w.start()).id, ({ state }) => state !== 'provisioning', 20_000)
     expect(lease).toMatchObject({ state: 'active', spotFallback: true })
-    expect(markets().join()).toBe(lost === 'the refusal' ? 'spot,spot,on-demand' : 'spot,on-demand')
+    expect(markets()).toEqual(marketsUntilFallback(lost))
     await elapseUntil(w.engine, 20_000, 'only one group is left', async () => (await w.leftovers()).length === 5)
     await w.release(lease.id)
     expect([w.proxy.instances.size, await w.leftovers(), await w.findings()]).toEqual([1, [], []])
   })
 
   it('keeps a spot instance whose answer was lost, although every repeat is refused', async () => {
-    const w = await open(withFallback)
+    const w = await openNew()
     const restore = w.proxy.inject(({ action }) => {
       if (action !== 'RunInstances') return undefined
       restore()
@@ -188,8 +192,28 @@ withAws('leases on aws', () => {
     expect([(await w.lease()).failureCode, markets()]).toEqual(['capacity', ['spot']])
   })
 
+  it('advises spot=false if a policy denies a spot launch, and not for another launch', async () => {
+    const w = await open()
+    const message =
+      'User: me is not authorized to perform: ec2:RunInstances on resource: x with an explicit deny in a service control policy'
+    w.proxy.refuse(/^RunInstances$/, 'UnauthorizedOperation', { status: 403, message })
+    expect((await w.lease({ machine: { spot: true } })).failureError).toMatch(/service control policy.*--set spot=false/)
+    expect((await w.lease()).failureError).not.toContain('spot')
+    const checks = await w.provider.doctor({ ...w.config, spot: true }, callContext())
+    expect(checks.find(({ level }) => level === 'error').remedy).toContain('--set spot=false')
+  })
+
+  it("uses up no placement while a refused launch's Elastic IP is the account's last", async () => {
+    const w = await openNew({ elasticIp: true })
+    w.proxy.quotas.elasticIps = 1
+    const markets = refuseSpot(w.proxy)
+    expect([(await w.lease()).state, markets()]).toEqual(['active', marketsUntilFallback('no answer')])
+  })
+
   it('pools and reuses a machine that fell back, and counts its on-demand price towards the cap', async () => {
-    const w = await open({ ...withFallback, spot: false })
+    const w = await openNew({ spot: false })
+    // The pool, its lease and the reused lease each have a machine.
+    w.proxy.quotas.onDemand = 6
     const { context } = w.engine
     w.provider.price = async ({ choice }) => ({ perHour: choice.market === 'spot' ? 1 : 100, currency: 'USD' })
     refuseSpot(w.proxy)

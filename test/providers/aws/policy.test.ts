@@ -162,6 +162,13 @@ withAws('the IAM policies and doctor', () => {
     expect([named.length, named.includes(resource.nativeId)]).toEqual([1, false])
   })
 
+  it.each(['DescribeRegions', 'ImportKeyPair'])('doctor sends no further dry run once an emulator has carried out %s', async (ignored) => {
+    world.proxy.inject(({ action, params }) => void (action === ignored && params.delete('DryRun')))
+    expect(await problems()).toContainEqual(expect.stringMatching(new RegExp(`^error: the endpoint carried out ec2:${ignored}`)))
+    const later = world.proxy.calls.slice(world.proxy.calls.findLastIndex(({ action }) => action === ignored))
+    expect(later.filter(({ params }) => params.has('DryRun'))).toEqual([])
+  })
+
   it('doctor warns when SSH is open to all', async () => {
     expect(await problems({ ...world.config, sshCidrs: null })).toContain('warning: port 22 is open to all addresses (0.0.0.0/0)')
     expect((await problems()).join()).not.toContain('port 22')

@@ -1,13 +1,9 @@
 /** A new subscription: its older sizes are closed, and no resource provider is registered. */
-import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
 import { context } from '../../../src/plugin/conformance/request.ts'
-import { cliInProcess, skipDirectWaits } from '../../cli/in-process.ts'
-import { subscription } from '../../support/azure/fake.ts'
-import { addBackend } from '../../support/guest/cloud.ts'
-import { azureEngine, azureWorld } from './support.ts'
+import { azureDirect, azureEngine, azureWorld } from './support.ts'
 
 const older = ['Standard_D2s_v5', 'Standard_D2as_v5', 'Standard_D2s_v4']
 const newer = ['Standard_D2s_v6', 'Standard_D2as_v6', 'Standard_D2as_v7']
@@ -16,17 +12,6 @@ const tried = (w) => w.calls.flatMap(({ body }) => body?.properties?.hardwarePro
 const hideSizes = (w) => w.refuse(/\/skus$/, 403, 'AuthorizationFailed')
 const check = async (w, name, config = w.config) =>
   (await w.provider.doctor(config, context())).find((one) => one.name === `azure: ${name}`)
-
-/** The commands in direct mode, with a managed identity on loopback. */
-const direct = async (w) => {
-  const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-azure-new-')))
-  onTestFinished(() => rmSync(root, { recursive: true }))
-  const identity = { IDENTITY_ENDPOINT: `${w.url}/managed-identity`, IDENTITY_HEADER: 'dummy' }
-  const cli = cliInProcess(root, { ...identity, AZURE_POD_IDENTITY_AUTHORITY_HOST: w.url })
-  skipDirectWaits('client/removal.ts')
-  expect(await cli(addBackend('azure', { ...w.settings, subscription, credential: 'managed-identity' }))).toMatchObject({ status: 0 })
-  return cli
-}
 
 it.each([
   ['its older sizes are closed', { restricted: older }, 'Standard_D2s_v6'],
@@ -67,7 +52,7 @@ it('falls back to a newer size if the sizes cannot be read, and a direct stop wa
   const w = await azureWorld()
   Object.assign(w.fake, { restricted: older, nicReservedMs: 180_000 })
   hideSizes(w)
-  const cli = await direct(w)
+  const cli = await azureDirect(w)
   expect(await cli('warmup --backend azure --slug box')).toMatchObject({ status: 0 })
   expect(tried(w)).toEqual(['Standard_D2s_v5', 'Standard_D2as_v5', 'Standard_D2s_v6'])
   const { status, err } = await cli('stop box')

@@ -1,13 +1,18 @@
 /** The `azure` provider on a new fake, by itself or in an engine. */
 import { randomBytes, randomUUID } from 'node:crypto'
-import { onTestFinished } from 'vitest'
+import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished } from 'vitest'
 import { hex } from '../../../src/lib/ids.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { createAzureProvider } from '../../../src/providers/azure/index.ts'
 import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
+import { cliInProcess, skipDirectWaits } from '../../cli/in-process.ts'
 import { subscription } from '../../support/azure/fake.ts'
-import { dummyToken, startAzure } from '../../support/azure/server.ts'
+import { accessToken, dummyToken, startAzure } from '../../support/azure/server.ts'
 import { cloudEngine } from '../../support/cloud-engine.ts'
+import { addBackend } from '../../support/guest/cloud.ts'
 
 export const sshPublicKey = sshKeyPair(randomBytes(32)).publicKey
 export const group = `/subscriptions/${subscription}/resourceGroups/leasehold-leases`
@@ -43,4 +48,17 @@ export const azureEngine = async (settings = {}) => {
     /** Lets time pass until exactly these resources exist. */
     leaves: (names = []) => engine.eventually(`only [${names.join()}] exist`, async () => holdsOnly(names), 30_000),
   })
+}
+
+/** The commands in direct mode, with a stand-in for `az`. The SDK would keep a managed identity's address for later tests. */
+export const azureDirect = async (w, settings = {}) => {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-azure-new-')))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  writeFileSync(join(root, 'az'), `#!/bin/sh\necho '${JSON.stringify({ accessToken, expires_on: 4e9 })}'\n`, { mode: 0o755 })
+  const cli = cliInProcess(root, { PATH: `${root}:${process.env.PATH}` })
+  skipDirectWaits('client/removal.ts')
+  expect(await cli(addBackend('azure', { ...w.settings, ...settings, subscription, credential: 'cli' }))).toMatchObject({
+    status: 0,
+  })
+  return cli
 }

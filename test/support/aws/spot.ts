@@ -5,6 +5,12 @@ const isSpot = ({ params }: Call): boolean => params.has('InstanceMarketOptions.
 
 export const lostAnswers = ['no answer', 'the refusal', 'the on-demand answer'] as const
 
+/** One spot launch for each of the three default types, and one more if a refusal is lost. */
+export const marketsUntilFallback = (lost: (typeof lostAnswers)[number]): string[] => [
+  ...Array<string>(lost === 'the refusal' ? 4 : 3).fill('spot'),
+  'on-demand',
+]
+
 /** @returns a function that lists the market of each launch, without its repeats */
 export const refuseSpot = (proxy: AwsProxy, lost: (typeof lostAnswers)[number] = 'no answer') => {
   const restore = proxy.inject((call) => {

@@ -41,7 +41,7 @@ export const fakeArm = () => {
     /** How many reads an operation stays in progress for. */
     lag: 1,
     pageSize: 1000,
-    disksInheritTags: false,
+    disksInheritTags: true,
     /** Returns the error with which the provisioning of this VM fails, if any. */
     allocationError: (_vm) => undefined,
     /** Of every VM ever created, by name. */
@@ -65,6 +65,8 @@ export const fakeArm = () => {
     closedZones: {},
     /** How long the NIC of a refused VM cannot be deleted. */
     nicReservedMs: 0,
+    /** The clock of those reservations. */
+    now: () => Date.now(),
     unregistered: [],
     named: (name) => [...resources.values()].find((one) => one.name === name),
     /** Completes every running operation. */
@@ -141,7 +143,7 @@ export const fakeArm = () => {
     if (!/^Standard_[A-Z]\d/.test(hardwareProfile.vmSize))
       return refusal(400, 'InvalidParameter', 'The size is not valid.', { target: 'vmSize' })
     const { publisher, offer, sku } = storageProfile.imageReference
-    for (const nic of networkProfile.networkInterfaces) reservedUntil.set(lower(nic.id), Date.now() + fake.nicReservedMs)
+    for (const nic of networkProfile.networkInterfaces) reservedUntil.set(lower(nic.id), fake.now() + fake.nicReservedMs)
     if (fake.restricted.includes(hardwareProfile.vmSize))
       return refusal(409, 'SkuNotAvailable', `The requested VM size ${hardwareProfile.vmSize} is currently not available.`)
     if (body.properties.priority === 'Spot' && !fake.hasSpot)
@@ -219,7 +221,7 @@ export const fakeArm = () => {
     if (!resource) return { status: 204 }
     const { virtualMachine, ipConfiguration } = resource.properties
     if (virtualMachine) return refusal(400, 'NicInUse')
-    if (Date.now() < reservedUntil.get(lower(resource.id))) return refusal(400, 'NicReservedForAnotherVm')
+    if (fake.now() < reservedUntil.get(lower(resource.id))) return refusal(400, 'NicReservedForAnotherVm')
     if (ipConfiguration) return refusal(400, 'PublicIPAddressCannotBeDeleted')
     if (resource.managedBy) return refusal(409, 'OperationNotAllowed', `Disk ${resource.name} is attached to VM ${resource.managedBy}.`)
     const earlier = pending.get(lower(resource.id))
