@@ -9,7 +9,7 @@ export const azureSweep = async (database: BenchDatabase): Promise<Row[]> => {
   const count = Number(process.env['LEASEHOLD_BENCH_AZURE'] ?? 5000)
   const azure = await startAzure({ tls: true })
   try {
-    Object.assign(azure.fake, { lag: 0, disksInheritTags: true })
+    azure.fake.lag = 0
     const backend = { provider: 'azure', config: { ...azure.settings, subscription, visibilitySeconds: 60 }, regions: ['eastus'] }
     const secret = await leaseForSweep(database, createAzureProvider(dummyToken), count, backend)
     azure.calls.length = 0

@@ -12,6 +12,8 @@ const { creates, title, timeout } = crashSize('azure')
 it(title, { timeout }, async () => {
   const azure = await startAzure({ tls: true })
   onTestFinished(azure.stop)
+  // Tagging the disk is one more step to crash in.
+  azure.fake.disksInheritTags = false
   const { machines } = await createUnderCrashes({
     provider: 'azure',
     env: { ...azure.env, LEASEHOLD_AZURE_CALLS_PER_SECOND: 'any' },

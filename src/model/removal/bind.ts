@@ -61,7 +61,11 @@ const differsFromPlan = (removal: Removal, provider: ProviderFacts, known: reado
 
 /** A failed read, a sign or a changed orphan stops the whole group. Which attachments are foreign shows only once the group is read. */
 const checkKnown = (facts: Facts, provider: ProviderFacts, states: MemberStates): Step | null => {
-  for (const { member, state } of states) if (state.kind === 'failed') return fail(facts, state.error, state.contradiction && member)
+  for (const { member, state } of states) {
+    if (state.kind !== 'failed') continue
+    const why = member.kind === provider.ownerKind ? state.error : `group member ${named(member)}: ${state.error}`
+    return fail(facts, why, state.contradiction && member)
+  }
   const [changed] = states.flatMap(({ state }) => (state.kind === 'present' && state.changed !== null ? [state.changed] : []))
   const present = presentAmong(states)
   const unattached = present.map((found) => ({ ...found, attachedTo: [], leavesBehind: [] }))

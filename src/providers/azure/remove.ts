@@ -18,7 +18,9 @@ export const removeResource = async (arm: Arm, identity: ResourceIdentity): Prom
   if (exact.is === 'absent') return { kind: 'gone', requestId: null, request: 'none' }
   if (exact.is === 'replaced') return { kind: 'blocked', by: `a different resource with its name: ${exact.why}` }
   try {
-    const { operation } = await arm.send('delete', exact.id)
+    const { status, operation } = await arm.send('delete', exact.id)
+    // Azure answers 204 if the resource did not exist.
+    if (status === 204) return { kind: 'gone', requestId: null, request: 'redundant' }
     const wasEnding = exact.resource.properties.provisioningState === 'Deleting'
     return {
       kind: 'accepted',

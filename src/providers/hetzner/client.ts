@@ -81,7 +81,10 @@ export const connect = (config: HetznerConfig, token: string, transport: Transpo
     })
     const answer = (response.status === 204 ? {} : await response.json().catch(() => null)) as { error?: Partial<ErrorBody> } | null
     const left = response.headers.get('ratelimit-remaining') ?? ''
-    if (/^\d+$/.test(left)) await remaining?.((api.remaining = Number(left)))
+    if (/^\d+$/.test(left)) {
+      api.remaining = Number(left)
+      await remaining?.(api.remaining)
+    }
     if (response.ok && answer) return answer as T
     const { code, message } = answer?.error ?? {}
     if (typeof code !== 'string' || typeof message !== 'string') throw invalidResponse(`${request} (HTTP ${response.status})`)

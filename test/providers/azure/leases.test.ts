@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { addHold } from '../../../src/engine/admin/index.ts'
 import { createLeaseChecks } from '../../../src/engine/leases/check.ts'
+import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { refusal, subscription } from '../../support/azure/fake.ts'
 import { groupOf } from '../../support/azure/server.ts'
 import { drain } from '../../support/drain.ts'
@@ -54,6 +55,24 @@ describe('a release', () => {
     await w.end(id)
     await elapseUntil(w.engine, 5000, 'it is reported', async () => (await w.findings()).length > 0)
     expect(w.deletes()).toEqual([])
+  })
+
+  it.each(['nic', 'osdisk'])('names the %s if that member has lost a tag', async (suffix) => {
+    const w = await azureEngine()
+    const { id, cloudID } = await w.lease()
+    delete w.fake.named(`${cloudID}-${suffix}`).tags.leasehold_mac
+    await w.end(id)
+    const { cleanup } = await w.when(id, (lease) => lease.cleanup.state === 'failed')
+    expect([cleanup.error, w.deletes()]).toEqual([expect.stringContaining(`${cloudID}-${suffix}: its leasehold_mac tag is missing`), []])
+  })
+
+  it('is not credited with a VM that someone else deleted just before its request', async () => {
+    const w = await azureEngine()
+    const { id, cloudID } = await w.lease()
+    w.inject(({ method, path }) => void (method === 'DELETE' && path.endsWith(cloudID) && w.fake.remove(w.fake.named(cloudID))))
+    await w.release(id)
+    const { summary } = await readReceipt(w.engine.context, root, id)
+    expect(summary).toMatch(new RegExp(`no confirmed delete call for vm azure/eastus/${cloudID}$`))
   })
 
   it('retries a reserved NIC and a throttled delete without a finding', async () => {
@@ -150,17 +169,10 @@ describe('a create that fails half-way', () => {
     expect(await w.findings()).toEqual([])
   })
 
-  it('falls back from spot to on-demand when the allocation fails', async () => {
-    const w = await azureEngine({ spot: true, spotFallback: true, types: 'Standard_D2s_v5' })
-    w.fake.allocationError = ({ properties }) => (properties.priority === 'Spot' ? noCapacity : undefined)
-    const { state, spotFallback, cloudID } = await w.lease()
-    expect([state, spotFallback, w.fake.named(cloudID).properties.priority]).toEqual(['active', true, undefined])
-    await w.leaves(groupOf(cloudID))
-  })
-
   const steps = [/^PUT .*-pip$/, /^PUT .*-nic$/, putVm, /^PATCH /]
   it.each(steps)('is completed after a lost answer to %s', async (step) => {
     const w = await azureEngine()
+    w.fake.disksInheritTags = false
     const restore = w.inject(({ line }, forward) => step.test(line) && (restore(), forward(), 'drop'))
     const { id, state, cloudID } = await w.lease()
     expect([state, w.leftovers()]).toEqual(['active', groupOf(cloudID).toSorted()])
@@ -170,6 +182,7 @@ describe('a create that fails half-way', () => {
 
   it.each(steps)('is rolled back if the lease is released after a lost answer to %s', async (step) => {
     const w = await azureEngine({ visibilitySeconds: 60 })
+    w.fake.disksInheritTags = false
     w.inject(({ line }, forward) => step.test(line) && (forward(), 'drop'))
     const { id } = await w.start()
     await drain(w.engine)

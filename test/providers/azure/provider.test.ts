@@ -84,6 +84,7 @@ it.each([
   ['is not the OS disk', (disk) => delete disk.managedBy],
 ])('does not tag a disk that %s', async (message, change) => {
   const w = await azureWorld()
+  w.fake.disksInheritTags = false
   w.inject(({ path }) => void (path.endsWith('-osdisk') && change(w.fake.resources.get(path.toLowerCase()))))
   expect(await w.provider.create(w.request(), context())).toMatchObject({ kind: 'uncertain', message: expect.stringContaining(message) })
   expect(w.calls.filter(({ method }) => method === 'PATCH')).toEqual([])

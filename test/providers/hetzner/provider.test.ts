@@ -3,6 +3,7 @@ import { Ajv } from 'ajv'
 import { describe, expect, it, vi } from 'vitest'
 import { directBoxes } from '../../../src/plugin/conformance/direct-boxes.ts'
 import { listAll } from '../../../src/plugin/conformance/listing.ts'
+import { connect } from '../../../src/providers/hetzner/client.ts'
 import { context, createRequest, created, deleteFully } from '../../../src/plugin/conformance/request.ts'
 import { fakeProject, refusal } from '../../support/hetzner/fake.ts'
 import { isCreate, token, withHcloud } from '../../support/hetzner/server.ts'
@@ -29,6 +30,13 @@ it("keeps its scope with a rotated token, and proves nothing with another projec
   expect(await outcomes()).toEqual(['unknown', 'unknown'])
   vi.stubEnv('HCLOUD_TOKEN', 'rotated')
   expect([(await provider.scope(config, context())).scope, ...(await outcomes())]).toEqual([scope, 'present', 'accepted'])
+})
+
+it('remembers the remaining requests of a call that does not ask for them', async () => {
+  const { config } = await hetznerWorld()
+  const api = connect(config, token, fetch)
+  await api.send({ path: 'servers' }, context())
+  expect(api.remaining).toBe(3599)
 })
 
 it('lets leases share a public key, gets no root password, and sends no token to the guest', async () => {
