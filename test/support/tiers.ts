@@ -76,7 +76,7 @@ const partlyRelease = [
   'test/simulation/outside/worlds.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/{cli/boxes,conformance}/docker.test.ts',
-  'test/providers/{cloud/user-data,docker/image,gcp/fidelity}.test.ts',
+  'test/providers/{azure/spot,cloud/user-data,docker/image,gcp/fidelity}.test.ts',
   'test/simulation/engine/{worlds,forecasts}.test.ts',
 ]
 
