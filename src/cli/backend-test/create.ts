@@ -4,6 +4,7 @@ import type { Client } from '../../client/index.ts'
 import { hex } from '../../lib/ids.ts'
 import { classOfCreate, concernsAccess, obstaclesOf, spreadMs, type Obstacle } from '../../model/backend-test/failures.ts'
 import type { MachineSpec } from '../../model/provision/machine.ts'
+import { spotUnavailable } from '../../model/provision/spot.ts'
 import type { BackendResources, InstanceView, LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import { descriptorOf } from '../../providers/registry.ts'
 import { messageOf } from '../support/errors.ts'
@@ -70,6 +71,7 @@ const leaseUnlessBlocked = async <T extends { lease: LeaseView }>(
 
 /** Whether the lease failed for a reason that another type may not have. Some clouds have no code for a type that does not fit the image. */
 const mayLackType = async (client: Client, { failureCode, instanceID }: LeaseView): Promise<boolean> => {
+  if (failureCode === spotUnavailable) return false
   if (['capacity', 'quota', 'machine_unknown'].includes(classOfCreate(failureCode))) return true
   const answer = await client.get<{ instance: InstanceView }>(`/v1/instances/${segment(instanceID)}`).catch(() => null)
   return answer?.instance.attempts.at(-1)?.rejection !== undefined
