@@ -1,4 +1,4 @@
-/** `leasehold discard ID`: deletes a box, disk or address although a label or flag at the provider keeps it, or it has lost a tag. */
+/** `leasehold discard ID...`: deletes a box, disk or address although a label, flag or doubt keeps it, or it has lost a tag. */
 import type { Command } from 'commander'
 import { type Collector, collectorOf } from '../leasing/mode.ts'
 import { discardRefusal } from '../model/keeping/discard-refusal.ts'
@@ -14,33 +14,61 @@ interface Answer {
   keeping: KeepingView
 }
 
-const question = ({ members, deletes = members, signs }: KeepingView): string =>
-  printable(`this deletes ${deletes.join(', ')} and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')})`)
+const backupDoubt = 'newer-than-backup'
 
-const outcome = ({ name, isOrphan }: KeepingView, collector: Collector): string =>
-  isOrphan
-    ? `Approved the deletion of ${printable(name)} for a day. Sweeps in delete mode will delete it after a quarantine.\n`
-    : `Approved the deletion of ${printable(name)}. ${collector === 'cleanup' ? `Run "leasehold stop ${printable(name)}" to delete it` : `Follow it with "leasehold explain ${printable(name)}"`}.\n`
+/** Every member of a group has the doubt about a backup, which is said once. */
+const question = ({ members, deletes = members, signs }: KeepingView): string => {
+  const firstDoubt = signs.find(({ code }) => code === backupDoubt)
+  const reasons = signs.filter((sign) => sign.code !== backupDoubt || sign === firstDoubt).map(({ text }) => text)
+  return printable(`this deletes ${deletes.join(', ')} and overrides the reason to keep it (${reasons.join('; ')})`)
+}
+
+const outcome = ({ name, isOrphan, warning }: KeepingView, collector: Collector): string => {
+  const approved = `Approved the deletion of ${printable(name)}`
+  if (warning !== undefined) return `${approved} for a day, but ${printable(warning)}\n`
+  if (isOrphan) return `${approved} for a day. Sweeps will delete it after a quarantine, unless a hold or limit blocks that.\n`
+  return `${approved}. ${collector === 'cleanup' ? `Run "leasehold stop ${printable(name)}" to delete it` : `Follow it with "leasehold explain ${printable(name)}"`}.\n`
+}
+
+const pathOf = (key: string): string => `/v1/keeping/${segment(key)}`
+
+/** Several ids may name members of one group, so a sign that one leaves in force may be overridden by another. */
+const warningsOf = (views: readonly KeepingView[]): string[] => {
+  const overridden = new Set(views.flatMap(({ signs }) => signs.map(({ text }) => text)))
+  const remaining = views.flatMap((view) => view.remaining ?? []).filter(({ text }) => !overridden.has(text))
+  const texts = [...remaining.map(({ text }) => `this sign stays in force: ${text}`), ...views.flatMap(({ warning }) => warning ?? [])]
+  return [...new Set(texts)].map((text) => printable(text))
+}
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .argument('<id>', "a lease, slug, box record, removal or finding; a resource's id overrides only that resource's signs")
+    .argument('<id...>', "leases, slugs, box records, removals or findings; a resource's id overrides only that resource's signs")
     .option('--reason <text>', 'reason for the audit log (required)')
     .option('--yes', 'skip the confirmation')
   withJson(withConnection(command))
   examples(command, 'discard brave-otter --reason "the data was copied"', 'discard lh_0a1b2c3d4e5f --reason "no longer needed" --yes')
-  act(command, async (flags, key = '') => {
+  act(command, async (flags, ...keys) => {
     const { reason } = flags
     if (typeof reason !== 'string') throw usageError('--reason TEXT is required')
     const session = await cli.session(flags)
     const { client } = session
-    const path = `/v1/keeping/${segment(key)}`
-    const { keeping } = await cli.waiting(flags, 'Reading the resources', client.get<Answer>(path))
-    const refusal = discardRefusal(keeping)
-    if (refusal !== null) throw usageError(refusal)
-    for (const { text } of keeping.remaining ?? []) cli.warn(printable(`this sign stays in force: ${text}`))
-    await confirm(cli, flags, question(keeping), 'deleted')
-    const { body } = await client.call<Answer>('POST', `${path}/discard`, { body: { fingerprint: keeping.fingerprint, reason } })
-    cli.show(flags, body.keeping, (one) => outcome(one, collectorOf(session)))
+    const shown = new Map<string, KeepingView>()
+    for (const key of keys) {
+      const { keeping } = await cli.waiting(flags, 'Reading the resources', client.get<Answer>(pathOf(key)))
+      const refusal = discardRefusal(keeping)
+      if (refusal !== null) throw usageError(keys.length === 1 ? refusal : `nothing was discarded, because of ${key}: ${refusal}`)
+      shown.set(key, keeping)
+    }
+    const views = [...shown.values()]
+    for (const warning of warningsOf(views)) cli.warn(warning)
+    await confirm(cli, flags, views.map(question).join(',\nand '), 'deleted')
+    const approved: KeepingView[] = []
+    for (const [key, { fingerprint }] of shown) {
+      const { body } = await client.call<Answer>('POST', `${pathOf(key)}/discard`, { body: { fingerprint, reason } })
+      approved.push(body.keeping)
+      // Each is reported at once, because a later one may fail.
+      if (!flags['json']) cli.show(flags, body.keeping, (one) => outcome(one, collectorOf(session)))
+    }
+    if (flags['json']) cli.show(flags, keys.length === 1 ? approved[0] : approved, () => '')
   })
 }

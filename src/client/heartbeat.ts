@@ -37,7 +37,7 @@ const isFinal = ({ status, code }: ApiError): boolean => [403, 404, 409].include
 export const keepBeating = (
   client: Client,
   lease: LeaseView,
-  ended: (why: string) => void,
+  ended: (why: string, error: ApiError) => void,
   failing: (error: unknown, last: LeaseView) => void,
   renewed?: (lease: LeaseView) => void,
   isBusy = (): boolean => true,
@@ -65,7 +65,7 @@ export const keepBeating = (
         renewed?.(last)
       } catch (error) {
         if (signal.aborted) return
-        if (error instanceof ApiError && isFinal(error)) return ended(error.message)
+        if (error instanceof ApiError && isFinal(error)) return ended(error.message, error)
         if (last !== null) failing(error, last)
         last = null
       }

@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+import { unknownLeaseText } from '../model/installation/stop.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
-import { LeaseEnded, messageOf } from './errors.ts'
+import { ApiError, LeaseEnded, messageOf } from './errors.ts'
 import { heartbeatWarning, keepBeating } from './heartbeat.ts'
 import { patiently, type Client } from './index.ts'
 import { leasePath, releaseLease } from './leases.ts'
@@ -90,7 +91,10 @@ export const openLease = (client: Client, { lease, leaseToken, sshPrivateKey }: 
     // A failure is only a warning: it must not replace the block's result, and the idle timeout ends the lease anyway.
     async [Symbol.asyncDispose]() {
       if (releaseOnDispose)
-        await release().catch((error: unknown) => warn(`failed to release lease ${id}, which will expire: ${messageOf(error)}`))
+        await release().catch((error: unknown) => {
+          const isUnknown = error instanceof ApiError && error.code === 'not_found'
+          warn(isUnknown ? unknownLeaseText(id) : `failed to release lease ${id}, which will expire: ${messageOf(error)}`)
+        })
     },
   }
   // Keeps the secrets out of console.log and JSON.stringify.

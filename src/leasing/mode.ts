@@ -81,7 +81,8 @@ export interface Overview extends Pick<StatusView, 'sweeps' | 'replicas'> {
 }
 
 export const overviewOf = ({ direct, client }: Pick<Holder, 'direct' | 'client'>, status: StatusView): Overview => {
-  if (!direct) return { ...status, coordinator: client.url, next: null, notCounted: status.stops.length > 0 ? unlistedBoxesText : null }
+  const notCounted = status.stops.length > 0 ? unlistedBoxesText : (status.notCounted ?? null)
+  if (!direct) return { ...status, coordinator: client.url, next: null, notCounted }
   const isUnfinished = ['preparing', 'removing', 'verifying'].some((state) => (status.counts.removals[state] ?? 0) > 0)
   const next = isUnfinished ? '"leasehold list" shows the unfinished deletions, and "leasehold stop ID" resumes one' : null
   return { coordinator: 'none (direct)', running: undefined, sweeps: [], replicas: [], next, notCounted: null }

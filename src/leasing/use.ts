@@ -34,6 +34,8 @@ export interface LeaseState {
   readonly origin: 'created' | 'reused' | 'attached'
   /** The last heartbeat or read failed, so the lease may have expired. */
   isUnrenewed: boolean
+  /** A heartbeat found that the coordinator has no record of the lease, as after a restore. */
+  isUnknown?: true
 }
 
 export interface BoxUse {
@@ -124,6 +126,10 @@ export const startUse = async (holder: Holder, state: LeaseState, options: UseOp
     for (const cleanup of cleanups.splice(0)) cleanup()
   }
   const onEnd = (why: string): void => ended.abort(new BoxError('lease_ended', `lease ${id} (${slug}) has ended: ${why}`, { why }))
+  const onRefusal = (why: string, { code }: ApiError): void => {
+    if (code === 'not_found' && !holder.direct) state.isUnknown = true
+    onEnd(why)
+  }
   const onFailure = (error: unknown, lease: RenewedLease): void => {
     state.isUnrenewed = true
     holder.notify({ code: 'heartbeat_failed', lease, error })
@@ -142,7 +148,7 @@ export const startUse = async (holder: Holder, state: LeaseState, options: UseOp
     if (renews) {
       if (isAttached) state.lease = await renew(holder, state.lease, options)
       const isBusy = (): boolean => options.as === 'command' || calls.size > 0
-      cleanups.push(keepBeating(holder.client, state.lease, onEnd, onFailure, onRenewal, isBusy).stop)
+      cleanups.push(keepBeating(holder.client, state.lease, onRefusal, onFailure, onRenewal, isBusy).stop)
     }
   } catch (error) {
     await end()

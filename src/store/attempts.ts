@@ -146,6 +146,17 @@ export const companionsOf = (attempt: Pick<AttemptRow, 'members'>): Identity[] =
 
 export const lacksBackstop = (attempt: AttemptRow): boolean => identityOf(attempt)?.facts[noBackstopFact] !== undefined
 
+export const isNewerThanBackup = ({ requested }: Pick<AttemptRow, 'requested'>): boolean =>
+  requested !== null && (JSON.parse(requested) as Requested).isNewerThanBackup === true
+
+/**
+ * The `ended_at` of an attempt that is newer than a backup. Versions up to 0.7 do not know that doubt, but they classify no group before its
+ * attempts have ended, so this keeps their sweeps from deleting it.
+ */
+export const neverEnded = Date.UTC(9000, 0)
+
+export const attemptEndedAt = ({ ended_at: at }: Pick<AttemptRow, 'ended_at'>): number | null => (at === neverEnded ? null : at)
+
 export const discardOf = ({ discard }: Pick<AttemptRow, 'discard'>): Discard | null => JSON.parse(discard ?? 'null') as Discard | null
 
 /** @param fallback for an attempt that an older version made, which did not record its request */
@@ -190,6 +201,8 @@ export const recordBackstop = async (
 export const fixedBackstopAt = (attempt: AttemptRow | undefined): number | null =>
   attempt?.backstop === 'fixed' && attempt.outcome !== 'absent' ? attempt.backstop_at : null
 
-/** A create records its companions before its machine. An adopted box, and one of an older version, has no such record. */
+/** A create records its companions before its machine. An adopted box, one of an older version and one newer than a backup have no such record. */
 export const recordedKindsOf = (attempt: AttemptRow): string[] | undefined =>
-  attempt.requested === null || attempt.native_id === null ? undefined : companionsOf(attempt).map(({ kind }) => kind)
+  attempt.requested === null || attempt.native_id === null || isNewerThanBackup(attempt)
+    ? undefined
+    : companionsOf(attempt).map(({ kind }) => kind)

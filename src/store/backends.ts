@@ -15,6 +15,12 @@ export const listBackends = (session: Session, project: string | null): Promise<
     .orderBy('name')
     .execute()
 
+/** The other projects with a backend in this account. */
+export const projectsSharing = (
+  backends: readonly Pick<BackendRow, 'project' | 'scope'>[],
+  { project, scope }: { project: string; scope: string },
+): string[] => [...new Set(backends.filter((one) => one.scope === scope && one.project !== project).map((one) => one.project))]
+
 export const findBackend = (session: Session, project: string, name: string): Promise<BackendRow | undefined> =>
   session.db.selectFrom('backends').selectAll().where('project', '=', project).where('name', '=', name).executeTakeFirst()
 

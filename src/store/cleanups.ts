@@ -1,5 +1,6 @@
 /** The sweep schedule, with one row per backend. */
 import { sql, type Selectable } from 'kysely'
+import { wakeRow } from './due.ts'
 import type { CleanupsTable } from './schema/sweeps.ts'
 import type { Tx } from './store.ts'
 
@@ -26,6 +27,19 @@ export const enrol = async (tx: Tx, project: string, backend: string, dueAt: num
     .onConflict((conflict) => conflict.doNothing())
     .executeTakeFirst()
   return (result.numInsertedOrUpdatedRows ?? 0n) > 0n
+}
+
+/**
+ * Makes each backend due now, or right after its sweep in progress.
+ * @returns the time of the request
+ */
+export const requestSweepOf = async (tx: Tx, backends: readonly { project: string; name: string }[]): Promise<number> => {
+  for (const { project, name } of backends) {
+    await enrol(tx, project, name, tx.now)
+    await tx.db.updateTable('cleanups').set({ requested_at: tx.now }).where('id', '=', `${project}/${name}`).execute()
+    await wakeRow(tx, 'cleanups', `${project}/${name}`)
+  }
+  return tx.now
 }
 
 /** Backends that are backing off after a failure keep their time. */

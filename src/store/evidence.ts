@@ -2,7 +2,7 @@
  * Reads the records of many refs in one statement. An owner and its ledger row commit together, so no ref can appear ownerless while its
  * instance is being committed.
  */
-import { companionsOf, keepingRecordOf } from './attempts.ts'
+import { attemptEndedAt, companionsOf, keepingRecordOf } from './attempts.ts'
 import { CompiledQuery } from 'kysely'
 import type { AttemptEvidence, RefEvidence, RemovalEvidence } from '../model/sweep/evidence.ts'
 import { keepOfLease } from '../model/labels/keep.ts'
@@ -95,7 +95,7 @@ const attemptOf = (row: Joined, id: string): AttemptEvidence => ({
   outcome: row.outcome,
   openedAt: row.opened_at,
   deadlineAt: row.deadline_at,
-  endedAt: row.ended_at,
+  endedAt: attemptEndedAt(row),
   kind: row.kind,
   nativeId: row.native_id,
   immutableId: row.immutable_id,

@@ -14,8 +14,35 @@ const before = (stops: readonly StopRow[], more: (since: number) => RawBuilder<u
     sql` or `,
   )})`
 
+/** Boxes that predate the stop and that no live lease has, except those whose deletion began before it. */
+export const unleasedMembers = async (session: Session, stops: readonly StopRow[]): Promise<InstanceRow[]> => {
+  if (stops.length === 0) return []
+  return session.db
+    .selectFrom('instances')
+    .selectAll()
+    .where('fleet', 'is not', null)
+    .where('state', '<>', 'terminated')
+    .where((where) => where.or([where('lease_id', 'is', null), where('wiping_since', 'is not', null)]))
+    .where(before(stops, (since) => sql`and (instances.state <> 'terminating' or instances.changed_at > ${since})`))
+    .orderBy('id')
+    .execute()
+}
+
+/** A box that is still being created cannot be sent through a wipe, so it is marked to be replaced, and is never leased. */
+export const replaceUnready = async (tx: Tx, stops: readonly StopRow[]): Promise<void> => {
+  if (stops.length === 0) return
+  await tx.db
+    .updateTable('instances')
+    .set({ replace_cause: 'fleet-replaced' })
+    .where('fleet', 'is not', null)
+    .where('state', 'in', ['pending', 'provisioning'])
+    .where('lease_id', 'is', null)
+    .where(before(stops, () => sql``))
+    .execute()
+}
+
 /**
- * Sends idle boxes through a wipe before they are leased, and fences off their workers.
+ * Sends idle boxes through a wipe before they are leased, and fences off their workers. A hold delays the wipe.
  * @returns how many
  */
 export const wipeIdle = async (tx: Tx, stops: readonly StopRow[]): Promise<number> => {

@@ -149,6 +149,18 @@ describe('run', () => {
     expect(claims()).toHaveLength(1)
   })
 
+  it.each([[[]], [['--keep']]])('promises no expiry for a lease that the coordinator has lost, with %j', async (flags) => {
+    let isLost = false
+    coordinator.override = ({ path }) => {
+      if (isLost) raiseFlag()
+      isLost ||= path.endsWith('/heartbeat')
+      return isLost ? { status: 404, body: { error: 'not_found', message: 'no such lease' } } : null
+    }
+    const { status, err } = await box.run(['run', '-q', '--idle', '1s', ...flags, '--', ...untilFlag()])
+    expect([status, err]).toEqual([0, expect.stringMatching(/no record of lease lh_\w+.*may still exist/)])
+    expect(err).not.toMatch(/expires|leasehold stop/)
+  })
+
   it('--no-wait keeps the claim until the removal is seen to be gone', async () => {
     coordinator.removal = ['removing', 'gone']
     expect((await box.run(['run', '--no-wait', '--', 'true'])).status).toBe(0)

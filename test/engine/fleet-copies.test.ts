@@ -146,7 +146,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     expect(deadlineOf(one, lease) ?? 0, 'its clock is moved').toBeGreaterThan(then)
   })
 
-  it('after adoption, wipes a box from before the pause before leasing it', { timeout: patience }, async () => {
+  it('after adoption, holds a box from before the pause for a day, and wipes it before leasing it', { timeout: patience }, async () => {
     const { original, startCopy, box } = await twins()
     const { lease } = await createLease(original.engine.context, ann, { fleet: 'ci', ttlSeconds: 3600, idleTimeoutSeconds: 3600 })
     expect(lease.instanceID).toBe(box)
@@ -157,8 +157,10 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     const copy = await startCopy()
     await adopt(copy)
     const next = await createLease(copy.engine.context, ann, { fleet: 'ci', ttlSeconds: 600 })
-    expect(next.lease.instanceID === box ? copy.cloud.contents(id) : []).toEqual([])
-    await drain(copy.engine)
+    expect(next.lease.instanceID).not.toBe(box)
+    await copy.advanceInSteps(23, hourSeconds)
+    expect([copy.isRunning(id), copy.cloud.contents(id).length]).toEqual([true, 1])
+    await copy.advanceInSteps(2, hourSeconds)
     expect(
       (await instancesOf(copy.store)).some((row) => row.id === box && row.state === 'idle'),
       'it is wiped',
@@ -173,7 +175,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     'after adoption, holds a box without a heartbeat since the pause, only as long as the original could have leased it',
     { timeout: patience },
     async () => {
-      const { original, startCopy } = await twins()
+      const { original, startCopy, box } = await twins()
       await original.stop()
       const copy = await startCopy()
       // Simulates a lease from before the copy: its last activity is no later than the pause.
@@ -182,7 +184,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       await copy.advance(60)
       await createHeartbeat(copy.engine.context)(ann, heard.id, {})
       await adopt(copy)
-      const holds = await listHolds(copy.engine.context, root)
+      const holds = (await listHolds(copy.engine.context, root)).filter(({ targetID }) => targetID !== box)
       expect(holds).toMatchObject([{ targetType: 'instance', targetID: silent.instanceID, createdBy: 'system' }])
       expect(Date.parse(holds[0]?.until ?? '') - (await copy.store.now())).toBe(24 * hourSeconds * 1000)
       // Both leases expire: one box is deleted, the other is kept with its contents.

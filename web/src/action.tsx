@@ -223,7 +223,7 @@ export const Discard = ({ id }: { id: string }): JSX.Element | null => {
   if (error && error.code !== 'not_found') return <Notice tone="warn">Discard is unavailable: {error.message}</Notice>
   const keeping = data?.keeping
   if (!keeping || discardRefusal(keeping) !== null) return null
-  const { members, deletes = members, signs, fingerprint, isOrphan } = keeping
+  const { members, deletes = members, signs, fingerprint, isOrphan, warning } = keeping
   return (
     <Action
       label={`Discard, delete ${count(deletes.length, 'resource')}`}
@@ -232,6 +232,7 @@ export const Discard = ({ id }: { id: string }): JSX.Element | null => {
       effect={`This permanently deletes ${deletes.join(', ')}, and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')}).`}
       send={async (reason) => {
         await call('POST', at`/keeping/${id}/discard`, { fingerprint, reason })
+        if (warning !== undefined) return `The deletion is approved for a day, but ${warning}`
         return isOrphan ? 'The deletion is approved for a day. Sweeps in delete mode will delete it after a quarantine.' : undefined
       }}
     />

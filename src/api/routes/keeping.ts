@@ -27,6 +27,7 @@ export const keeping = Type.Object({
   isOrphan: Type.Boolean({
     description: 'A sweep deletes the group, in `delete` mode and after a quarantine. Otherwise its removal does, at once.',
   }),
+  warning: Type.Optional(text({ description: 'Set for an orphan that no sweep will delete, because of the sweep mode.' })),
 })
 const body = closed({
   fingerprint: text({ minLength: 64, maxLength: 64, description: 'From the read of the same group.' }),

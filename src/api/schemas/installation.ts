@@ -34,7 +34,7 @@ export const Installation = component(
     warning: may(
       text({
         description:
-          'Set by an adoption that deletes or holds machines, and by a fork that leaves boxes which the original database may not know.',
+          'Set by an adoption that deletes or holds machines or finds newer ones, and by a fork that leaves boxes which the original database may not know.',
       }),
     ),
   },

@@ -108,6 +108,9 @@ export const Status = component(
     expiryPaused: textOrNull(),
     freezes: Type.Array(ref(Freeze)),
     stops: Type.Array(ref(Stop), { description: 'The scopes in which removals are stopped because this database may be a copy.' }),
+    notCounted: Type.Optional(
+      textOrNull({ description: 'Which machines `running` lacks after a restore; null if none. Older coordinators omit it.' }),
+    ),
     circuits: Type.Array(ref(Circuit), {
       description: 'Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while.',
     }),

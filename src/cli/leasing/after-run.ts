@@ -15,6 +15,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
 import { notesOf } from '../../model/direct/auto-cleanup.ts'
 import { waitsOf } from '../../model/direct/wait.ts'
+import { unknownLeaseText } from '../../model/installation/stop.ts'
 import { decideEnd, type EndFacts, type EndOfUse } from '../../model/lease/end-of-use.ts'
 import { staysUntil } from '../../model/lease/stay.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
@@ -142,6 +143,7 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   const end = decideForRun(context, { box: boxAfter(handle, result), command: commandOutcome(result), results })
   if (end.action === 'release')
     return releaseAfterRun(context, { box: 'as-leased', wait: options.wait === false ? 'never' : 'always', quiet: options.quiet === true })
+  if (handle.isUnknown) return cli.warn(unknownLeaseText(lease.id))
   const { reason } = end
   if (reason === 'lost') return
   if (reason === 'stopped') return leaveStopped(context, result)

@@ -2,6 +2,7 @@
 import { ApiError } from '../../client/errors.ts'
 import type { LeaseHandle } from '../../leasing/handle.ts'
 import type { ReleaseOptions, ReleaseOutcome } from '../../leasing/release.ts'
+import { unknownLeaseText } from '../../model/installation/stop.ts'
 import { accountText, blockedText, directRetry, personText, remainingText, retryText } from '../output/lease-text.ts'
 import type { Cli } from '../support/cli.ts'
 import { messageOf } from '../support/errors.ts'
@@ -74,6 +75,7 @@ export const releaseAfterRun = async (
     else if (outcome.code === 'handed_over')
       info(`released lease ${id}; its machine is shutting down, and the coordinator will verify the deletion`)
   } catch (error) {
+    if (handle.collector === 'coordinator' && error instanceof ApiError && error.code === 'not_found') return cli.warn(unknownLeaseText(id))
     const next = `. It expires at ${expiresAt} at the latest; release it sooner with "leasehold stop ${id}"`
     const isRefused = error instanceof ApiError && error.code === 'claim_refused'
     cli.warn(`failed to release lease ${id}: ${messageOf(error)}${handle.collector === 'coordinator' && !isRefused ? next : ''}`)

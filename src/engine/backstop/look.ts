@@ -26,8 +26,9 @@ import { hasStopped, isUnderReview } from '../../model/removal/backstop.ts'
 import { isSameMember, identityKey } from '../../model/removal/identity.ts'
 import { signOn } from '../../model/removal/kept.ts'
 import type { CallContext, FoundResource } from '../../providers/contract.ts'
-import { recordMembers, updateAttempt } from '../../store/attempts.ts'
+import { isNewerThanBackup, recordMembers, updateAttempt } from '../../store/attempts.ts'
 import { calledMembers } from '../../store/audit.ts'
+import { requestSweepOf } from '../../store/cleanups.ts'
 import type { Tx } from '../../store/store.ts'
 import { rethrowIfDeferred, undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
@@ -142,6 +143,8 @@ const noticeAbsence = async (look: Look): Promise<Looked> => {
   await context.store.write(async (tx) => {
     await updateAttempt(tx, attempt.id, { orphan: null })
     await resolveAbout(tx, 'instance', [attempt.instance_id], 'backstop-due')
+    // Only a sweep ends its charge and its finding, and an idle account may have none for a day.
+    if (isNewerThanBackup(attempt)) await requestSweepOf(tx, [{ project: attempt.project, name: attempt.backend }])
     if (removal?.row.kept_since == null || attempt.machine_ended_at !== null) return
     const { answered, unanswered } = await calledMembers(tx, removal.row.id)
     const wasCalled = answered.has(identityKey(machine)) || unanswered.has(identityKey(machine))
@@ -182,7 +185,10 @@ const lookAt = async (look: Look): Promise<Looked> => {
     const wasKept = attempt.kept_since !== null || (!found && removal?.row.kept_since != null)
     return { nextAt: wasKept ? Math.min(nextAt, now + keptLookMs) : nextAt, unmoved: null }
   }
-  const outcome = provider.backstop === 'none' || earliest === Infinity ? 'moved' : await postpone(look, found)
+  // A pool's box that is newer than a backup has a backstop, even if it shows no deadline.
+  const hasBackstop =
+    provider.backstop !== 'none' && (earliest !== Infinity || (isNewerThanBackup(attempt) && provider.rearm !== undefined))
+  const outcome = hasBackstop ? await postpone(look, found) : 'moved'
   const nextAt = outcome === 'failed' ? retryLookAt(earliest, now) : now + keptLookMs
   if (outcome === 'moved' || !backstopDestroys(provider, attempt)) {
     await clearUnmoved(look, 'moved')

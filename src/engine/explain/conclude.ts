@@ -8,7 +8,7 @@ import { outlooks, undecided } from '../../model/explain/sweep-outlook.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
-import type { AttemptRow } from '../../store/attempts.ts'
+import { isNewerThanBackup, type AttemptRow } from '../../store/attempts.ts'
 import { waitsUntil } from '../../store/due.ts'
 import type { CompactedRow } from '../../store/compacted.ts'
 import type { LeaseRow } from '../../store/leases.ts'
@@ -225,6 +225,19 @@ const concludeCompacted = (row: CompactedRow & { ownerName?: string }): Conclusi
   }
 }
 
+/** For an attempt that is newer than a restored backup, and has no open finding. */
+const concludeNewer = (scene: Scene, attempt: AttemptRow): Conclusion => {
+  const removal = scene.owner.removals.findLast((one) => one.attempt_id === attempt.id)
+  if (removal) return concludeRemoval(scene, removal)
+  return {
+    verdict: 'unknown',
+    reason: null,
+    text: 'The box is newer than the restored backup. No sweep reports it now, so it may be gone.',
+    heldBack: [],
+    outlook: { standing: 'needs-review', next: [step('sweep', 'check whether anything of it remains')] },
+  }
+}
+
 export const concludeOwner = (scene: Scene): Conclusion => {
   const { owner, now } = scene
   const { instance, lease } = owner
@@ -234,6 +247,8 @@ export const concludeOwner = (scene: Scene): Conclusion => {
   const open = [own, unfinished].flatMap((some) => some.findLast((one) => isOpenRemoval(one.state)) ?? some.at(-1) ?? [])[0]
   const closed = owner.removals.findLast((one) => one.state === 'closed' && one.closed_at !== null)
   if (instance === null && owner.compacted !== null && !open) return concludeCompacted(owner.compacted)
+  const newer = owner.attempts.find((one) => isNewerThanBackup(one))
+  if (instance === null && newer) return open ? concludeRemoval(scene, open) : concludeNewer(scene, newer)
   if (instance === null)
     return {
       verdict: 'unknown',
@@ -291,6 +306,7 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
   const { owner, now } = scene
   const removal = owner.removals.findLast((one) => one.attempt_id === attempt.id)
   if (removal) return concludeRemoval(scene, removal)
+  if (isNewerThanBackup(attempt)) return concludeNewer(scene, attempt)
   switch (attempt.outcome) {
     case 'bound':
       return null

@@ -5,7 +5,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { boxOfPartName, isEngineIdPrefix, isNameOf } from '../../model/explain/resource-name.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { ListedResource } from '../../providers/contract.ts'
-import { identityOf } from '../../store/attempts.ts'
+import { attemptsOf, identityOf, isNewerThanBackup } from '../../store/attempts.ts'
 import { listBackends } from '../../store/backends.ts'
 import { ledgerByRef } from '../../store/ledger.ts'
 import type { Session } from '../../store/store.ts'
@@ -101,10 +101,12 @@ const searchBackend = async (
   return matches
 }
 
-/** Null unless this database issued the ref. */
+/** Null unless this database issued the ref. One that is newer than a backup may be that of any project in its account. */
 const projectOf = async ({ store }: EngineContext, { tags: { ref } }: Match): Promise<string | null> => {
   const owner = ref === null ? undefined : await store.read((session) => ledgerByRef(session, ref))
-  return owner?.project ?? null
+  const attempts = owner ? await store.read((session) => attemptsOf(session, [owner.owner_id])) : []
+  const isNewer = attempts.length > 0 && attempts.every((one) => isNewerThanBackup(one))
+  return isNewer ? null : (owner?.project ?? null)
 }
 
 const strayError = (given: string, ref: string | null): LeaseholdError =>

@@ -281,9 +281,10 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     evidence.isRetagged && verdict.kind === 'orphan' ? retaggedOutlook(row) : withRestarts(explained.outlook, evidence.restarts)
   const answer = explanationOf(row, { ...explained, tree, outlook, verdict: verdict.kind, reason: verdict.reason })
   const hasMachine = scene && (isOwn || verdict.kind === 'inFlight') && members.some(({ kind }) => kind === scene.provider?.ownerKind)
-  const isKept = attempt?.backstop === 'moved' && verdict.kind === 'protected' && verdict.reason !== 'protected.hold'
+  const isNewer = verdict.reason === 'protected.newer-than-backup'
+  const isKept = attempt?.backstop === 'moved' && verdict.kind === 'protected' && verdict.reason !== 'protected.hold' && !isNewer
   const isPostponed = isKept || attempt?.power != null
-  const orphan = verdict.kind === 'orphan' ? row.target_id : undefined
+  const orphan = verdict.kind === 'orphan' || isNewer ? row.target_id : undefined
   return hasMachine
     ? withBackstopOf(scene, answer, {
         attempt: attempt ?? (isOwn ? undefined : attempts.at(-1)),

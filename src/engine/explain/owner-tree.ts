@@ -4,7 +4,7 @@ import type { ExplanationNode } from '../../model/explain/index.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { removalStateTexts, responseText } from '../../model/removal/state.ts'
-import type { AttemptRow } from '../../store/attempts.ts'
+import { isNewerThanBackup, type AttemptRow } from '../../store/attempts.ts'
 import type { AuditRecord } from '../../store/audit.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { FreezeRow, HoldRow } from '../../store/holds.ts'
@@ -44,6 +44,11 @@ const outcomeTexts: Record<Exclude<AttemptRow['outcome'], 'absent'>, string> = {
   bound: 'is bound',
   abandoned: 'was abandoned and may have created a resource',
 }
+
+const newerNode = (attempt: AttemptRow): ExplanationNode =>
+  node('attempt', attempt.opened_at, `attempt ${attempt.id} is newer than the restored backup, and was recorded by a sweep`, [
+    attempt.native_id === null ? null : node('attempt', attempt.opened_at, `Recorded ${identityText(attempt)}`),
+  ])
 
 const attemptNode = (attempt: AttemptRow, bound: boolean): ExplanationNode =>
   node(
@@ -148,7 +153,9 @@ export const ownerNodes = (owner: Owner): ExplanationNode[] => {
           instance.gave_up_at === null ? null : node('instance', instance.gave_up_at, 'Deletion retries exhausted'),
         ]),
     owner.lease === null ? null : leaseNode(owner.lease),
-    ...owner.attempts.map((attempt) => attemptNode(attempt, instance?.attempt_id === attempt.id)),
+    ...owner.attempts.map((attempt) =>
+      isNewerThanBackup(attempt) ? newerNode(attempt) : attemptNode(attempt, instance?.attempt_id === attempt.id),
+    ),
     ...owner.events.map((event) => node('event', event.at, `${event.code}: ${event.message}`)),
     ...owner.removals.map((removal) => removalNode(removal, owner.audit)),
     ...owner.findings.map(findingNode),

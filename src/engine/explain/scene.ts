@@ -10,7 +10,8 @@ import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { stopText } from '../../model/installation/stop.ts'
 import type { Provider } from '../../providers/contract.ts'
-import { companionsOf, identityOf, lacksBackstop, type AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, identityOf, isNewerThanBackup, lacksBackstop, type AttemptRow } from '../../store/attempts.ts'
+import { listBackends, projectsSharing } from '../../store/backends.ts'
 import { circuitOf } from '../../store/circuits.ts'
 import { findingsAbout } from '../../store/findings.ts'
 import { activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
@@ -110,12 +111,17 @@ export const loadScene = async (session: Session, context: EngineContext, owner:
   const [name, attempt, holds] = [providerNameOf(owner), owner.attempts.at(-1), await activeHolds(session, now)]
   const ids = owner.removals.map((row) => row.id)
   const works = (await readRemovals(session, ids, now)).filter((work) => work !== undefined)
-  const blocksOn = (target: RemovalTarget): Blocker[] =>
-    obstacles(
+  const newer = owner.attempts.find((one) => isNewerThanBackup(one))
+  const otherProjects = newer && owner.instance === null ? projectsSharing(await listBackends(session, null), newer) : []
+  const sharedHolds = holds.filter((one) => one.target_type === 'project' && otherProjects.includes(one.target_id))
+  const blocksOn = ({ otherProjects: _shared, ...target }: RemovalTarget): Blocker[] => [
+    ...obstacles(
       holds.filter((one) => blockedBy(target, [{ id: one.id, targetType: one.target_type, targetId: one.target_id }], []) !== null),
       owner.freezes.filter((one) => blockedBy(target, [], [one.scope]) !== null),
       owner.stops.filter((one) => blockedBy(target, [], [{ scope: one.scope, by: one.code, since: one.since_at }]) !== null),
-    )
+    ),
+    ...obstacles(sharedHolds, []).map((one): Blocker => ({ ...one, leavesBackstop: true })),
+  ]
   return {
     context,
     owner,

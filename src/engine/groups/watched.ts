@@ -6,7 +6,7 @@ import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { Facts } from '../../model/removal/steps.ts'
 import type { Config, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { companionsOf, identityOf, knownMachine, type AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, identityOf, isNewerThanBackup, knownMachine, type AttemptRow } from '../../store/attempts.ts'
 import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
 import { leasesByIds, type LeaseRow } from '../../store/leases.ts'
 import { unfinishedRemovalsOf, type RemovalRow } from '../../store/removals.ts'
@@ -57,7 +57,8 @@ export const loadWatched = (context: EngineContext, attempts: readonly AttemptRo
       const machine = machineOf(attempt, removal?.facts)
       const known = [machine ?? [], removal?.facts.removal.members ?? [], removal?.facts.removal.planned ?? []].flat()
       const isOrphan =
-        attempt.orphan !== null && (removal === undefined || removal.facts.removal.kind === 'orphan' || work?.removal.state === 'gave-up')
+        (attempt.orphan !== null || (isNewerThanBackup(attempt) && attempt.outcome !== 'absent')) &&
+        (removal === undefined || removal.facts.removal.kind === 'orphan' || work?.removal.state === 'gave-up')
       const target = {
         resourceKeys: [...known, ...companionsOf(attempt)].map(({ location, nativeId }) => resourceKey(provider.name, location, nativeId)),
         instanceId: attempt.instance_id,

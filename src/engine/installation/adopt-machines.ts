@@ -1,21 +1,18 @@
 /** What adopting a restored database does to machines. The backup may predate a retention, hold or extension, which only the machine shows. */
 import { eachBounded } from '../../lib/bounded.ts'
 import { withDeadline } from '../../lib/deadline.ts'
-import { uuidv7Hex } from '../../lib/ids.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { errorText } from '../../lib/redact.ts'
 import { isLaterThanRecorded } from '../../model/keeping/backstop.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
-import { appendEvents } from '../../store/events.ts'
-import { insertHold } from '../../store/holds.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
 import { watchedAttempts, watchNow } from '../../store/watch.ts'
 import type { EngineContext } from '../context.ts'
+import { holdAsPossiblyKept } from '../keeping/adoption-hold.ts'
 import { recordedDeadline } from '../keeping/deadline.ts'
 import { loadWatched, type Watched } from '../groups/watched.ts'
-import { event, systemActor } from '../record.ts'
 
 const atOnce = 50
 const readMs = 30_000
@@ -26,7 +23,8 @@ export interface AdoptedMachines {
   held: { machine: Watched; why: string }[]
 }
 
-export const machineText = ({ machine, lease, instance }: Watched): string => `${machine?.nativeId} (${lease?.slug ?? instance?.name})`
+export const machineText = ({ machine, lease, instance, attempt }: Watched): string =>
+  `${machine?.nativeId} (${lease?.slug ?? instance?.name ?? attempt.ref})`
 
 /** Why the machine gets a hold; null if it does not. A machine that cannot be read may have been kept too. */
 const whyHeld = async (one: Watched, signal: AbortSignal): Promise<string | null> => {
@@ -65,31 +63,9 @@ export const surveyMachines = async (context: EngineContext): Promise<AdoptedMac
 export const holdMachines = async (tx: Tx, { held }: AdoptedMachines): Promise<void> => {
   for (const { machine, why } of held) {
     const { instance_id: instanceId, project, ref } = machine.attempt
-    const id = `hd_${uuidv7Hex(tx.now)}`
-    const reason = `it may have been kept after this database's backup: ${why}`
-    await insertHold(tx, { id, target_type: 'instance', target_id: instanceId, project, reason, created_by: systemActor, until_at: null })
-    const targets = [
-      { type: 'hold', id, name: id },
-      { type: 'instance', id: instanceId, name: machine.instance?.name ?? ref },
-    ]
-    await appendEvents(tx, [event(tx, 'hold.added', { reason, until: null }, { project, targets })])
+    await holdAsPossiblyKept(tx, { type: 'instance', id: instanceId, name: machine.instance?.name ?? ref }, project, why)
   }
   // No backstop could be postponed during the stop.
   const attemptIds = (await watchedAttempts(tx, null)).map(({ id }) => id)
   await watchNow(tx, attemptIds)
-}
-
-const mostNamed = 20
-
-const listText = (texts: readonly string[]): string =>
-  texts.slice(0, mostNamed).join(', ') + (texts.length > mostNamed ? ` and ${texts.length - mostNamed} more` : '')
-
-/** Null if the adoption deletes and holds nothing. */
-export const adoptionText = ({ deleted, held }: AdoptedMachines): string | null => {
-  const heldTexts = held.map(({ machine, why }) => `${machineText(machine)}, because ${why}`)
-  const parts = [
-    ...(deleted.length === 0 ? [] : [`Adoption deletes ${listText(deleted.map(machineText))}.`]),
-    ...(held.length === 0 ? [] : [`Adoption holds ${listText(heldTexts)}; see "leasehold hold list".`]),
-  ]
-  return parts.length === 0 ? null : parts.join(' ')
 }

@@ -4,7 +4,7 @@ import { hardEnd, retainSeconds } from '../../model/lease/clocks.ts'
 import { isHeldOrFrozen, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { Provider } from '../../providers/contract.ts'
-import { companionsOf, identityOf, knownMachine, type AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, identityOf, isNewerThanBackup, knownMachine, type AttemptRow } from '../../store/attempts.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
@@ -24,6 +24,7 @@ export const holdBackstopSeconds = (provider: Provider): number => retainSeconds
 /** In ms; null if the machine has no backstop, or the time is unknown. */
 export const recordedDeadline = (provider: Provider, { attempt, instance, lease }: Records): number | null => {
   if (provider.backstop === 'none' || instance?.host_zone != null) return null
+  if (attempt && isNewerThanBackup(attempt)) return attempt.backstop_at
   const isUnbound = instance != null && instance.attempt_id !== attempt?.id
   if ((provider.rearm !== undefined || isUnbound) && attempt?.backstop_at != null) return attempt.backstop_at
   // A pool's renewals and later leases move only the backstop of the bound attempt's machine.

@@ -7,7 +7,8 @@ import { resourceKey } from '../../model/removal/identity.ts'
 import { parseRemoval } from '../../model/removal/parse.ts'
 import { identitiesOf, plannedOf } from '../../model/removal/record.ts'
 import type { Facts } from '../../model/removal/steps.ts'
-import { companionsOf, identityOf, keepingRecordOf, type AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, identityOf, isNewerThanBackup, keepingRecordOf, type AttemptRow } from '../../store/attempts.ts'
+import { projectsSharing } from '../../store/backends.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { leasesByIds } from '../../store/leases.ts'
@@ -81,6 +82,7 @@ export const readRemovals = async (session: Session, ids: readonly string[], now
         instanceId: removal.instance_id,
         leaseId: removal.lease_id ?? instance?.lease_id ?? null,
         project: removal.project,
+        ...(isNewerThanBackup(attempt) && { otherProjects: projectsSharing(backends, attempt) }),
         scope: removal.scope,
         madeAt: attempt.opened_at,
         issuedAt: instance?.created_at,

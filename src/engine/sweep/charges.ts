@@ -4,6 +4,7 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { monthStart } from '../../model/cost.ts'
 import type { AttemptId, ScopeId } from '../../model/ids.ts'
 import { countsFor } from '../../model/sweep/inventory.ts'
+import { labelledOwner } from '../../model/sweep/newer.ts'
 import { orphanCharge } from '../../model/sweep/orphan-charge.ts'
 import { identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
@@ -43,7 +44,10 @@ export const recordOrphanCharges = async (tx: Tx, work: SweepWork, { classified,
         .where('outcome', '<>', 'bound')
         .where('machine_ended_at', 'is', null)
         .execute()
-    const owner = instance?.fleet ? `fleet:${instance.fleet}` : (lease?.owner ?? null)
+    // Only its labels name the owner of a machine that is newer than a backup.
+    const isNewer = evidence?.attempts.some(({ id, keeping }) => id === charge.attemptId && keeping?.requested?.isNewerThanBackup)
+    const newerOwner = isNewer ? labelledOwner(group.owner) : null
+    const owner = instance?.fleet ? `fleet:${instance.fleet}` : (lease?.owner ?? newerOwner)
     const names = { location, native_id: nativeId, target, name: evidence?.ledger?.ownerName ?? nativeId, owner }
     // The usage of past months does not change.
     const since = Math.min(tx.now, Math.max(charge.since, monthStart(tx.now)))

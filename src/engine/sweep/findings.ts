@@ -147,7 +147,15 @@ const recordOne = async (
     alsoTargets: ownerTarget(classified),
     message: keepsRestarting(restarts) ? `${messageOf(verdict)} ${restartsText(restarts)}` : messageOf(verdict),
     evidence: {
-      verdict: { kind: verdict.kind, reason: verdict.reason, text: verdict.text, facts, until: verdict.until },
+      verdict: {
+        kind: verdict.kind,
+        reason: verdict.reason,
+        text: verdict.text,
+        facts,
+        until: verdict.until,
+        backstop: verdict.backstop,
+        discardKeys: verdict.discardKeys,
+      },
       judgedAt: tx.now,
       members,
       token: group.token,

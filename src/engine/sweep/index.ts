@@ -9,6 +9,7 @@ import { mostApprovable } from '../../model/sweep/limits.ts'
 import { afterSweep, nextDue, sweepOutcome, type Ended, type SweepFacts } from '../../model/sweep/index.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { isIssuedAfter } from '../../model/installation/stop.ts'
+import type { Rewind } from '../../model/sweep/own-identity.ts'
 import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
 import { unlocked, stillLocked } from '../../store/due.ts'
 import { setBackendScope } from '../../store/backends.ts'
@@ -39,7 +40,8 @@ import { inspect, type Inspection } from './run.ts'
 import type { Inspected } from './inspected.ts'
 import { recordSightings } from './sightings.ts'
 import { probeDenied } from './probe.ts'
-import { recordStaleLedger, stoppedSince } from './stale-ledger.ts'
+import { recordNewer } from './record-newer.ts'
+import { currentRewinds, recordStaleLedger, stoppedSince } from './stale-ledger.ts'
 import { recordUntracked } from './untracked.ts'
 import { recordVanished } from './vanished.ts'
 import { recordCells, type Watermarks } from './watermarks.ts'
@@ -164,7 +166,13 @@ const planOrphans = async (
   return plan
 }
 
-const recordInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, sweepId: string): Promise<Recorded> => {
+const recordInspected = async (
+  tx: Tx,
+  work: SweepWork,
+  inspected: Inspected,
+  sweepId: string,
+  rewinds: readonly Rewind[],
+): Promise<Recorded> => {
   if (work.backend.scope === null) await keepScope(tx, work, inspected)
   const sweep = { sweepId, work, inventory: inspected.inventory, scope: inspected.scope }
   const recorded = await recordFindings(tx, sweep, inspected.classified, inspected.listing.contradictions, inspected.rechecks)
@@ -173,7 +181,7 @@ const recordInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, sw
   await recordOrphanCharges(tx, work, inspected)
   await recordVanished(tx, work, inspected.vanished)
   await recordSanityCheck(tx, work, inspected)
-  await recordStaleLedger(tx, inspected)
+  await recordStaleLedger(tx, inspected.scope, rewinds)
   const newlyDenied = await recordDenied(tx, work, inspected)
   await resolveStranded(tx, work.cleanup, inspected.scope)
   const eligible = eligibleOrphans(work, inspected.inventory, recorded, tx.now)
@@ -197,13 +205,15 @@ const apply = async (
   trigger: Trigger,
 ): Promise<Ended | null> =>
   context.store.write(async (tx) => {
+    // An adoption locks the installation before this backend's row, so this does too.
+    const rewinds = inspection.kind === 'inspected' ? await currentRewinds(tx, inspection) : []
     // A worker that lost its lock writes no finding, event or watermark (I3).
     if ((await stillLocked(tx, 'cleanups', [lock])).size === 0) return null
     const mode: SweepMode = work.settings.mode.value
     const sweepId = `sw_${uuidv7Hex(tx.now)}`
     const { facts, plan } =
       inspection.kind === 'inspected'
-        ? await recordInspected(tx, work, inspection, sweepId)
+        ? await recordInspected(tx, work, inspection, sweepId, rewinds)
         : { facts: factsWithout(inspection), plan: null }
     if (inspection.kind === 'stranded') await recordAccount(tx, work.cleanup, inspection.reached)
     const ended = sweepOutcome(facts)
@@ -288,6 +298,13 @@ const applyOrFail = async (...given: Parameters<typeof apply>): Promise<Ended | 
   }
 }
 
+/** Lists once more if it has recorded groups that are newer than a restored backup, so that this sweep classifies them by their records. */
+const inspectAndRecord = async (context: EngineContext, lock: RowLock, work: SweepWork): Promise<Inspection> => {
+  const first = await inspect(context, work, lock.signal)
+  const hasRecorded = first.kind === 'inspected' && (await recordNewer(context, lock, work, first))
+  return hasRecorded ? inspect(context, work, lock.signal) : first
+}
+
 export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
   name: 'sweep',
   table: 'cleanups',
@@ -315,7 +332,7 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
       })
     const { provider, scope } = work.backend
     if (scope !== null) await context.budgets.admit({ provider, scope, burst: context.providers.get(provider)?.accountBurst }, 'read')
-    const inspection = await inspect(context, work, lock.signal)
+    const inspection = await inspectAndRecord(context, lock, work)
     if (inspection.kind === 'raised') context.log.warn({ backend: lock.id, error: inspection.error }, 'a sweep failed')
     const ended = await applyOrFail(context, lock, work, inspection, trigger)
     if (ended !== null && inspection.kind === 'inspected') {

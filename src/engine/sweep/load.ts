@@ -7,6 +7,7 @@ import type { Provider } from '../../providers/contract.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'
 import { activeHolds } from '../../store/holds.ts'
+import { backstopSeconds } from '../backends/rearm.ts'
 import type { EngineContext } from '../context.ts'
 import { readOwnIdentity } from '../identity/own-identity.ts'
 
@@ -82,6 +83,11 @@ export const loadSweep = async (context: EngineContext, id: string): Promise<Swe
   return cleanup && backend ? sweepWork(context, cleanup, backend) : undefined
 }
 
+export const backstopPolicyOf = (provider: Provider): Pick<SweepPolicy, 'backstop'> =>
+  provider.backstop === 'none'
+    ? {}
+    : { backstop: { afterTtlMs: backstopSeconds(provider) * 1000, onlyStops: provider.backstop === 'stops' } }
+
 /** @param scope the account that the provider currently reports */
 export const policyOf = async (context: EngineContext, work: SweepWork, scope: string, now: number): Promise<SweepPolicy> => {
   const { holds, own } = await context.store.read(async (session) => ({
@@ -99,6 +105,7 @@ export const policyOf = async (context: EngineContext, work: SweepWork, scope: s
     // A removal reads no keep label on a box that is `going`, so the labels that the sweep saw must be final.
     ...(work.provider.stopped && work.provider.hasFixedLabels ? { staysWhenStopped: true } : {}),
     ...(work.provider.topology ? { topology: work.provider.topology(work.config) } : {}),
+    ...backstopPolicyOf(work.provider),
     marginMs: work.marginMs,
     attemptMs: work.provider.createDeadlineSeconds * 1000,
     holds: holds.map((row): HoldFacts => ({ id: row.id, targetType: row.target_type, targetId: row.target_id })),

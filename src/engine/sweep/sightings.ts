@@ -28,7 +28,7 @@ const isOrphanedMachine = ({ group, verdict }: Classified): boolean =>
 
 const readPower = async ({ provider, config }: SweepWork, { group }: Classified, signal: AbortSignal): Promise<Power | undefined> => {
   if (group.owner === null) return undefined
-  const identity = identityOf(group.owner)
+  const identity = listedIdentity(group.owner)
   const read = await withDeadline(`reading ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
     provider.read(identity, config, { signal: inner }),
   ).catch(undefinedUnlessDeferred)
@@ -47,10 +47,14 @@ export const withPower = async (work: SweepWork, classified: Classified[], signa
 export const powerHistoryOf = (one: Classified): PowerHistory =>
   nextPowerHistory(attemptOf(one)?.keeping?.power ?? null, one.power ?? one.group.owner?.power)
 
-const identityOf = ({ resource }: ObservedResource): ResourceIdentity => ({ facts: {}, ...resource, scope: resource.scope as ScopeId })
+export const listedIdentity = ({ resource }: ObservedResource): ResourceIdentity => ({
+  facts: {},
+  ...resource,
+  scope: resource.scope as ScopeId,
+})
 
 const isKept = ({ group, evidence, verdict }: Classified, basis: SignBasis): boolean =>
-  verdict.reason === 'protected.hold' || keepsMachine(signsOfGroup(group, evidence, basis))
+  verdict.facts.some(({ source }) => source === 'hold') || keepsMachine(signsOfGroup(group, evidence, basis))
 
 /** A create whose response was lost recorded no members. Without a record, a disk that survives its machine would pass for a leftover. */
 const recordCascades = (tx: Tx, { group }: Classified, { id, keeping }: AttemptEvidence, { topology }: SignBasis): Promise<void> => {
@@ -59,7 +63,7 @@ const recordCascades = (tx: Tx, { group }: Classified, { id, keeping }: AttemptE
   const added = group.members.filter(
     ({ resource }) => kinds.includes(resource.kind) && !recorded.some((one) => isSameMember(one.resource, resource)),
   )
-  return recordMembers(tx, id as AttemptId, added.map(identityOf), { cascade: true })
+  return recordMembers(tx, id as AttemptId, added.map(listedIdentity), { cascade: true })
 }
 
 const recordMachine = async (tx: Tx, one: Classified, attempt: AttemptEvidence, basis: SignBasis): Promise<void> => {
@@ -68,7 +72,7 @@ const recordMachine = async (tx: Tx, one: Classified, attempt: AttemptEvidence, 
   const power = powerHistoryOf(one)
   if (owner !== null && !attempt.isOrphaned && isVerifiedManaged(one.verdict)) {
     const watchAt = owner.backstopAt === undefined ? {} : { watch_at: nextLookAt(owner.backstopAt, tx.now) }
-    await updateAttempt(tx, id, { orphan: JSON.stringify(identityOf(owner)), ...watchAt })
+    await updateAttempt(tx, id, { orphan: JSON.stringify(listedIdentity(owner)), ...watchAt })
     await recordCascades(tx, one, attempt, basis)
   }
   if (power !== (attempt.keeping?.power ?? null)) await updateAttempt(tx, id, { power })
@@ -85,7 +89,7 @@ const recordLabels = async (tx: Tx, { group, verdict }: Classified, attempt: Att
   const labelled = group.members.filter(
     ({ labels, resource }) => hasSavedLabel(labels) && !recorded.some((one) => isSameMember(one.resource, resource)),
   )
-  await recordMembers(tx, attempt.id as AttemptId, labelled.map(identityOf), { cascade: true, isSaved: true, labelledAt: tx.now })
+  await recordMembers(tx, attempt.id as AttemptId, labelled.map(listedIdentity), { cascade: true, isSaved: true, labelledAt: tx.now })
 }
 
 export const recordSightings = async (tx: Tx, { provider, config }: SweepWork, classified: readonly Classified[]): Promise<void> => {

@@ -3,8 +3,9 @@
  * stop until an operator decides.
  */
 import { counted } from '../../lib/counted.ts'
-import type { Rewind } from '../../model/sweep/own-identity.ts'
+import { outlivesAdoption, type Rewind } from '../../model/sweep/own-identity.ts'
 import { appendEvents } from '../../store/events.ts'
+import { pinInstallation } from '../../store/installation.ts'
 import { addStop, everywhere, listStops } from '../../store/stops.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { event, reportFinding } from '../record.ts'
@@ -14,7 +15,7 @@ import type { Inspected } from './inspected.ts'
 const mostNamed = 20
 
 const whyOf = (rewinds: readonly Rewind[]): string => {
-  const unknown = rewinds.filter((one) => one.reason === 'contradiction.unknown-ref-of-ours').length
+  const unknown = rewinds.filter((one) => one.reason !== 'contradiction.newer-epoch').length
   const newer = rewinds.length - unknown
   return [
     ...(unknown === 0 ? [] : [`${counted(unknown, 'managed resource')} with a ref that no project knows`]),
@@ -22,9 +23,15 @@ const whyOf = (rewinds: readonly Rewind[]): string => {
   ].join(', ')
 }
 
+/** Leaves out the evidence that an adoption has settled since the listing. No adoption can commit before this transaction ends. */
+export const currentRewinds = async (tx: Tx, { classified }: Inspected): Promise<Rewind[]> => {
+  const rewinds = classified.flatMap(({ rewind }) => rewind ?? [])
+  const row = rewinds.length === 0 ? undefined : await pinInstallation(tx)
+  return row ? rewinds.filter((one) => outlivesAdoption(one, { epoch: row.epoch, adoptedAt: row.adopted_at })) : rewinds
+}
+
 /** Written with the findings of the sweep, before anything is planned. */
-export const recordStaleLedger = async (tx: Tx, { classified, scope }: Inspected): Promise<void> => {
-  const rewinds = classified.flatMap((one) => (one.rewind === null ? [] : [one.rewind]))
+export const recordStaleLedger = async (tx: Tx, scope: string, rewinds: readonly Rewind[]): Promise<void> => {
   if (rewinds.length === 0) return
   const epochs = rewinds.flatMap((one) => (one.epoch === null ? [] : [one.epoch]))
   const epoch = epochs.length === 0 ? null : Math.max(...epochs)

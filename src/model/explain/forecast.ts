@@ -19,6 +19,8 @@ export interface Blocker {
   kind?: (typeof blockKinds)[number]
   /** The plan that needs approval, or the sweep mode. */
   id?: string
+  /** A hold that blocks the deletion, and does not postpone the backstop. */
+  leavesBackstop?: true
 }
 
 /** What ends the resource, by the condition under which it does. */
@@ -210,7 +212,8 @@ const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]
   const timer = { dueAt: Math.min(at, restoredAt), latest: Math.max(at, backstop.latestAt ?? at) + firesWithinMs, onlyStops }
   // The coordinator moves no backstop while its database could be a copy.
   const moves = backstop.moves && blocks.every(({ kind }) => kind !== 'stop')
-  const postponedUntil = backstop.isPostponed ? Infinity : endOfBlocks(blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze'))
+  const postponing = blocks.filter(({ kind, leavesBackstop }) => (kind === 'hold' || kind === 'freeze') && !leavesBackstop)
+  const postponedUntil = backstop.isPostponed ? Infinity : endOfBlocks(postponing)
   const isPostponed = moves && postponedUntil > -Infinity
   const isTooLate = ends.some(({ latest }) => latest !== null && (isPostponed || latest <= timer.dueAt))
   if (!isPostponed) return [isTooLate ? { ...timer, condition: 'coordinator-down' } : { ...timer, condition: 'still-running' }]
@@ -232,7 +235,7 @@ const isUnlikely = ({ condition }: End): boolean => condition === 'refusal-ends'
 const nextOf = (outlook: Outlook, ends: readonly End[]): Step[] => {
   const first = ends.find((end) => !isUnlikely(end))
   const { blocks = [], backstop } = outlook
-  const isHeld = blocks.some(({ kind }) => kind === 'hold')
+  const isHeld = blocks.some(({ kind, leavesBackstop }) => kind === 'hold' && !leavesBackstop)
   const next = outlook.next.filter((one) => !(isHeld && one.holds))
   const lifts = blocks.flatMap(({ lift }) => lift ?? [])
   const unblocked = next.filter((one) => !one.deletes)

@@ -101,7 +101,8 @@ export const explain = (input: ExplainInput): Explanation => {
   const text = hasHoldEnded ? 'A hold protected the resource at the last sweep, and has ended since.' : (verdict.text ?? reason.text)
   const isSign = verdict.reason === 'protected.keep' || verdict.reason === 'protected.provider'
   const causes = blockersOf(input, blocks).map((one): Blocker => (isSign ? { ...one, kind: 'sign' } : one))
-  const heldBack = isSign || verdict.kind === 'settling' ? [...blocks, ...causes] : causes
+  const listsBlocks = isSign || verdict.kind === 'settling' || verdict.reason === 'protected.newer-than-backup'
+  const heldBack = listsBlocks ? [...blocks, ...causes] : causes
   return {
     subject: input.subject,
     tree: { ...node('verdict', input.judgedAt, `${verdict.kind} (${verdict.reason}): ${text}`, children), why: text },

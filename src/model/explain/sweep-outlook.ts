@@ -173,6 +173,16 @@ const signOutlook = (input: ExplainInput, signs: readonly Blocker[], remedy: str
   next: [advice(remedy), step('sweep', 'then evaluate the resource again')],
 })
 
+/** In another mode than `delete`, a discard would delete nothing. */
+const newerOutlook = ({ verdict, target, mode, manual }: ExplainInput): Outlook => {
+  const discard = step(
+    `discard ${(verdict.discardKeys ?? [target]).join(' ')} --reason TEXT`,
+    'delete it, once its owner no longer uses it',
+  )
+  const byHand = advice(`Sweep mode "${mode}" deletes nothing. Once it is unused, delete it at the provider${manual ? `: ${manual}` : '.'}`)
+  return { standing: 'needs-review', next: [holdStep(target, 'keep it'), mode === 'delete' ? discard : byHand] }
+}
+
 /** An incomplete listing does not end a quarantine, so the next complete one may delete the resource. */
 const unclassified = ({ mode, now }: SweepFacts): Outlook => undecided({ mode, now, graceMs: 0 })
 
@@ -186,9 +196,12 @@ const unblockedOutlook = (input: ExplainInput, blocks: readonly Blocker[], cause
       next: [step('sweep', 'classify it after that time')],
     }
   if (reason === 'contradiction.unknown-ref-of-ours' || reason === 'contradiction.newer-epoch') {
-    const purpose = 'check whether this database is a copy, then adopt or fork it; after a restore, delete this box manually'
-    return { ...outlooks.contradiction, next: [step('admin installation', purpose)] }
+    const purpose =
+      'check whether this database is a copy, then adopt or fork it; delete this box manually if no sweep records it after an adoption'
+    const backstop = input.verdict.backstop && { ...input.verdict.backstop, moves: false, isPostponed: false }
+    return { ...outlooks.contradiction, backstop, next: [step('admin installation', purpose)] }
   }
+  if (reason === 'protected.newer-than-backup') return newerOutlook(input)
   if (kind === 'foreign' || kind === 'contradiction') return outlooks[kind]
   if (reason === 'protected.keep')
     return signOutlook(input, causes, 'To allow deletion, remove the label at the provider or set it to false.')

@@ -2,6 +2,8 @@
  * Stops block removals because this database may not be the authoritative one. They are set automatically, and only an admin lifts them.
  */
 
+import { counted } from '../../lib/counted.ts'
+
 /** `elsewhere`: the database was started in a different location. `rewound`: a listing shows managed resources that its ledger lacks. */
 export type StopCode = 'elsewhere' | 'rewound'
 
@@ -29,6 +31,13 @@ export const stopText = (code: StopCode, scope: string): string =>
 
 export const unlistedBoxesText =
   'boxes that are newer than a backup or copy are not listed or counted; find them with "leasehold sweep --all-projects", then "leasehold findings"'
+
+export const unrecordedText = (count: number): string =>
+  `${counted(count, 'machine')} that this installation created, and this database has no record of; "leasehold findings" lists each as a contradiction`
+
+/** For the holder of a lease that the coordinator does not know. Nothing expires it, and `stop` cannot find it. */
+export const unknownLeaseText = (id: string): string =>
+  `the coordinator has no record of lease ${id}, perhaps because its database was restored. Its box may still exist: ask an operator to find it with "leasehold findings"`
 
 const leftTo = 'the fork of this database: it belongs to installation'
 

@@ -17,7 +17,7 @@ export interface DiscardPlan {
 
 /**
  * The name of a group covers the signs of all its members, and a resource's id only that resource's. A foreign resource is covered only by
- * its own id.
+ * its own id. The machine's id also covers the doubt that its parts are newer than a backup.
  * @param nativeId the resource that was named; null if the group was
  */
 export const planDiscard = (facts: KeepingFacts, nativeId: string | null): DiscardPlan => {
@@ -31,6 +31,7 @@ export const planDiscard = (facts: KeepingFacts, nativeId: string | null): Disca
   const isNamed = (sign: Sign): boolean => {
     // That discard ends the rest of the group, and leaves the member.
     if (sign.code === 'attached-elsewhere') return namesMachine || (nativeId === null && members.length > 1)
+    if (sign.code === 'newer-than-backup' && namesMachine) return true
     return nativeId === null ? !foreignIds.includes(idOfSign(sign) ?? '') : idOfSign(sign) === nativeId
   }
   const wanted = shown.filter((sign) => isDiscardable(sign.code) && isNamed(sign))
@@ -40,6 +41,8 @@ export const planDiscard = (facts: KeepingFacts, nativeId: string | null): Disca
   const left = after([...wanted, ...uncovered])
   const staying = signsWith(left, 'member')
   const isFirm = (sign: Sign): boolean => {
+    // The plan that approves a restarted machine is made only after this discard.
+    if (sign.code === 'restarted' && facts.requested.isNewerThanBackup) return false
     if (staying.includes(sign)) return wanted.some((one) => signKey(one) === signKey(sign))
     return nativeId === null || !isDiscardable(sign.code) || idOfSign(sign) === nativeId || isNamed(sign)
   }

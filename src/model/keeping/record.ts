@@ -14,6 +14,8 @@ export interface Requested {
   obeysLabel?: true
   /** The epoch in the signed tag. A create that is repeated after a restart must send the same tag. */
   epoch?: number
+  /** The request is unknown: a sweep recorded the group after a restore, because it is newer than the backup. */
+  isNewerThanBackup?: true
 }
 
 export interface RequestFacts {

@@ -164,6 +164,12 @@ const restartSigns = (facts: KeepingFacts): Sign[] => {
   return isRestarted ? [sign('restarted', machine, 'it was seen stopped, and someone has started it since')] : []
 }
 
+/** A stopped Docker box is `going`, but stays until it is deleted. So every member that is not gone has this doubt. */
+const backupDoubts = ({ requested }: KeepingFacts, members: readonly ReadMember[]): Sign[] =>
+  members
+    .filter(({ existence }) => requested.isNewerThanBackup && existence !== 'gone')
+    .map((member) => sign('newer-than-backup', member, 'it is newer than the restored backup, and may still be in use'))
+
 const isDiscarded = ({ discard, now }: KeepingFacts, one: Sign): boolean =>
   discard !== null && now < discard.until && isDiscardable(one.code) && discard.signs.includes(signKey(one))
 
@@ -183,6 +189,7 @@ export const findSigns = (facts: KeepingFacts): Sign[] => {
   const existing = facts.members.filter(({ existence }) => existence === 'exists')
   const staying = new Map(existing.map((member) => [member, stayingSign(facts, member)]))
   const ending = existing.filter((member) => staying.get(member) === null)
+  const unsaved = facts.members.filter((member) => !staying.get(member))
   const undiscarded = (signs: Sign[]): Sign[] => signs.filter((one) => !isDiscarded(facts, one))
   return [
     ...(facts.block === null ? [] : [{ code: 'blocked', member: null, detail: facts.block } as const]),
@@ -193,6 +200,7 @@ export const findSigns = (facts: KeepingFacts): Sign[] => {
     // A saved member may be in use elsewhere, which is no reason to keep the rest. A label or protection on it still is.
     ...ending.flatMap((member) => attachmentSigns(facts, member)),
     ...undiscarded(facts.standing === 'own' ? [] : ending.flatMap((member) => doubts(facts, member))),
+    ...undiscarded(backupDoubts(facts, unsaved)),
     ...restartSigns(facts),
     ...[...staying.values()].filter((one) => one !== null),
   ]

@@ -32,6 +32,8 @@ export const effects = {
   'expiry-label': 'doubt',
   'foreign-attachment': 'doubt',
   'report-only': 'doubt',
+  /** The lease or pool that accounts for it was lost with a restore. */
+  'newer-than-backup': 'doubt',
 } as const satisfies Record<string, Effect>
 
 export type SignCode = keyof typeof effects
@@ -70,6 +72,7 @@ const discardable: ReadonlySet<SignCode> = new Set([
   'foreign-cascade',
   'foreign-attachment',
   'attached-elsewhere',
+  'newer-than-backup',
 ])
 export const isDiscardable = (code: SignCode): boolean => discardable.has(code)
 
@@ -93,4 +96,5 @@ export const remedies: Record<SignCode, string> = {
   'expiry-label': removeLabel,
   'foreign-attachment': 'detach that resource',
   'report-only': 'undo the change at the provider',
+  'newer-than-backup': 'check with its owner that it is unused, and approve that with "leasehold discard"',
 }

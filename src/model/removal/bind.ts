@@ -150,7 +150,11 @@ const checkShape = (facts: Facts, { topology, ownerKind }: ProviderFacts, survey
   )
   const accounted = [...acknowledged, ...earlier, ...(continues ? absent.map(({ identity }) => identity) : [])]
   const lacks = (kind: string): boolean => ![...members, ...accounted].some((one) => one.kind === kind)
-  const question = { entrance: removal.kind === 'orphan' ? 'found' : 'ended', recorded: companionsOf(removal) } as const
+  const question = {
+    entrance: removal.kind === 'orphan' ? 'found' : 'ended',
+    recorded: companionsOf(removal),
+    mayBeIncomplete: removal.attempt.requested.isNewerThanBackup === true,
+  } as const
   // A new group may still gain companions, so it is not bound as incomplete.
   const absentKinds = continues && !isNew && topology ? requiredKinds(topology, question).filter(lacks) : []
   const gone = [...accounted, ...absentKinds.map((kind) => ({ kind, nativeId: null }))]

@@ -13,6 +13,7 @@ export interface HoldTargets {
   leaseId: string | null | undefined
   project: string | null | undefined
   scope: string | null | undefined
+  otherProjects?: readonly string[] | undefined
 }
 
 /** Each list of holds is indexed once, because a sweep checks every group against hundreds of them. */
@@ -36,6 +37,7 @@ export const holdAmong = <H extends HoldFacts>(holds: readonly H[], on: HoldTarg
   check('instance', on.instanceId)
   check('lease', on.leaseId)
   check('project', on.project)
+  for (const project of on.otherProjects ?? []) check('project', project)
   check('scope', on.scope)
   return holds[first]
 }
@@ -46,6 +48,8 @@ export interface RemovalTarget {
   instanceId: string
   leaseId: string | null
   project: string
+  /** Other projects that may own it, because it is newer than a backup and no tag names its project. */
+  otherProjects?: readonly string[] | undefined
   scope: string
   /** When its create attempt began, in ms, if known. */
   madeAt?: number

@@ -48,11 +48,16 @@ export interface ShapeQuestion {
   recorded?: readonly { kind: string; nativeId: string }[] | undefined
   /** The native ids of the members that may have been saved. A group of only those is complete: the keep rule decides about them. */
   survivors?: readonly string[]
+  /** No companion is required, because no record says what was created, and an operator approves the members that exist. */
+  mayBeIncomplete?: boolean
 }
 
 /** The companion kinds without which this group is incomplete. */
-export const requiredKinds = ({ companions, inSteps }: Topology, { entrance, recorded = [] }: Omit<ShapeQuestion, 'gone'>): string[] =>
-  companions.filter(
+export const requiredKinds = (
+  { companions, inSteps }: Topology,
+  { entrance, recorded = [], mayBeIncomplete }: Omit<ShapeQuestion, 'gone'>,
+): string[] =>
+  (mayBeIncomplete ? [] : companions).filter(
     (kind) => !inSteps || recorded.some((one) => one.kind === kind) || (entrance === 'found' && !inSteps.optional.includes(kind)),
   )
 

@@ -20,8 +20,13 @@ export interface ReviewFacts {
   removal: { id: string; fingerprint: string | null } | null
 }
 
-/** Orphans in a shape that no sweep deletes. Holds and keep labels are deliberate, so they need no review. */
-const undeletableReasons: readonly string[] = ['protected.report-only', 'protected.attached-outside', 'protected.removal-unreadable']
+/** Orphans that no sweep deletes by itself. Holds and keep labels are deliberate, so they need no review. */
+const undeletableReasons: readonly string[] = [
+  'protected.newer-than-backup',
+  'protected.report-only',
+  'protected.attached-outside',
+  'protected.removal-unreadable',
+]
 
 /** Every code that `waitsForOperator` can accept. */
 export const reviewCodes: readonly FindingCode[] = [...needsManualReview, 'orphan', 'protected', 'missing']
@@ -35,13 +40,13 @@ export const waitsForOperator = (
   return code === 'missing' ? untagged > 0 : needsManualReview.has(code)
 }
 
-export const reviewCommand = ({ id, code, project, target, plan, removal }: ReviewFacts): string => {
+export const reviewCommand = ({ id, code, project, target, reason, plan, removal }: ReviewFacts): string => {
   const inProject = projectFlag(project ?? 'default')
   if (code === 'elsewhere' || code === 'rewound') return 'leasehold admin installation adopt --original-is-stopped --reason TEXT'
   if (code === 'retained-overdue') return `leasehold stop ${target.id}`
   if (code === 'fleet-held') return `leasehold fleet scale ${target.name} --resume${inProject}`
   if (code === 'counts-implausible') return `leasehold sweep --override ${target.name}${inProject} --reason TEXT`
-  if (code === 'scope-stranded' || code === 'orphan') return `leasehold explain ${id}`
+  if (code === 'scope-stranded' || code === 'orphan' || reason === 'protected.newer-than-backup') return `leasehold explain ${id}`
   if (plan !== null) return `leasehold plans approve ${shortPlanId(plan)} --reason TEXT`
   if (removal === null) return `leasehold findings dismiss ${id} --reason TEXT`
   if (removal.fingerprint === null) return `leasehold admin removals close ${removal.id} --reason TEXT`

@@ -109,6 +109,8 @@ export interface SweepPolicy {
   marginMs: number
   /** How long an attempt may take. After twice this time, it is stuck. */
   attemptMs: number
+  /** Missing if the provider's machines have none. `afterTtlMs`: how long after its lease's TTL it fires. */
+  backstop?: { afterTtlMs: number; onlyStops: boolean }
   /** The active holds. */
   holds: readonly HoldFacts[]
   own: OwnIdentity

@@ -3,7 +3,14 @@
 import type { ReadMember } from '../keeping/member.ts'
 
 export interface ObservedResource extends ReadMember {
-  resource: { scope: string; location: string; kind: string; nativeId: string; immutableId: string }
+  resource: {
+    scope: string
+    location: string
+    kind: string
+    nativeId: string
+    immutableId: string
+    facts?: Readonly<Record<string, string>>
+  }
   /** Null: absent or unreadable. */
   tags: { ref: string | null; installation: string | null; attempt: string | null; mac: string | null }
   fixedAttemptToken: string | null

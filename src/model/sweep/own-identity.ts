@@ -31,12 +31,19 @@ export interface Rewind {
   createdAt: number | null
 }
 
-/**
- * Whether this group shows that the ledger was rewound. Null for a resource that predates an adoption, which is only reported: only a later
- * one shows that another database still uses this installation's id.
- */
+/** Only a resource from after the last adoption, or of a newer epoch, shows that another database still uses this installation's id. */
+export const outlivesAdoption = ({ epoch, createdAt }: Rewind, own: Pick<OwnIdentity, 'epoch' | 'adoptedAt'>): boolean =>
+  own.adoptedAt === null || (epoch !== null && epoch > own.epoch) || (createdAt !== null && createdAt > own.adoptedAt)
+
+const rewindReasons: readonly VerdictReason[] = [
+  'contradiction.unknown-ref-of-ours',
+  'contradiction.unknown-attempt',
+  'contradiction.newer-epoch',
+]
+
+/** Whether this group shows that the ledger was rewound. Null for a resource that predates an adoption. */
 export const rewindOf = (reason: VerdictReason, group: Group, own: OwnIdentity): Rewind | null => {
-  if (reason !== 'contradiction.unknown-ref-of-ours' && reason !== 'contradiction.newer-epoch') return null
+  if (!rewindReasons.includes(reason)) return null
   const epochs = group.members.flatMap((member) => {
     const mac = own.verifyMac(member.tags, member.resource.scope)
     return mac.kind === 'valid' ? [mac.epoch] : []
@@ -44,7 +51,8 @@ export const rewindOf = (reason: VerdictReason, group: Group, own: OwnIdentity):
   const made = group.members.flatMap((member) => (member.createdAt === null ? [] : [member.createdAt]))
   const epoch = epochs.length === 0 ? null : Math.max(...epochs)
   const createdAt = made.length === 0 ? null : Math.max(...made)
+  // Without a valid signature, an unknown attempt may be anyone's.
+  if (reason === 'contradiction.unknown-attempt' && epoch === null) return null
   const rewind = { ref: group.ref ?? '', reason, epoch, createdAt }
-  if (own.adoptedAt === null || (epoch !== null && epoch > own.epoch)) return rewind
-  return createdAt !== null && createdAt > own.adoptedAt ? rewind : null
+  return outlivesAdoption(rewind, own) ? rewind : null
 }

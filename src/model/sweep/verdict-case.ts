@@ -2,6 +2,7 @@
 import type { Fact, FactSource, LedgerEvidence, RefEvidence, SweepClock, SweepPolicy } from './evidence.ts'
 import type { Group } from './group.ts'
 import type { Inventory } from './inventory.ts'
+import type { ShownBackstop } from './newer.ts'
 import type { Proof } from './ownership.ts'
 import type { ReasonOf, VerdictKind } from './verdict-reasons.ts'
 
@@ -13,6 +14,10 @@ interface VerdictOf<K extends VerdictKind> {
   facts: readonly Fact[]
   /** The earliest time at which it may change by itself, in ms; null if time alone does not change it. */
   until: number | null
+  /** The backstop that its machine shows, if no record describes that machine. */
+  backstop?: ShownBackstop
+  /** Of a group that is newer than a backup: the resources that one `discard` must name. */
+  discardKeys?: readonly string[]
 }
 export type OrphanVerdict = VerdictOf<'orphan'> & { proofs: readonly Proof[] }
 export type Verdict = { [K in Exclude<VerdictKind, 'orphan'>]: VerdictOf<K> }[Exclude<VerdictKind, 'orphan'>] | OrphanVerdict

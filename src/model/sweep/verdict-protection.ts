@@ -2,15 +2,17 @@
  * What protects a managed group from deletion: a sign of the keep rule, or a shape that its provider does not allow to be deleted. See
  * `verdict.ts`.
  */
-import type { RefEvidence, RemovalEvidence } from './evidence.ts'
+import { redact } from '../../lib/redact.ts'
+import type { Fact, RefEvidence, RemovalEvidence } from './evidence.ts'
 import type { ObservedResource } from './observed-resource.ts'
 import { possibleSurvivors } from '../keeping/record.ts'
 import { findSigns } from '../keeping/rule.ts'
-import { signsWith, signText, type Sign, type SignCode } from '../keeping/signs.ts'
+import { idOfSign, signsWith, signText, type Sign, type SignCode } from '../keeping/signs.ts'
 import { holdAmong, type HoldFacts } from '../removal/blocks.ts'
 import { resourceKey } from '../removal/identity.ts'
 import { goneBefore } from '../removal/progress.ts'
 import type { Group } from './group.ts'
+import { ownerAndDeadline } from './newer.ts'
 import { shapeOf, type Shape, type ShapeMember, type Topology } from '../removal/topology.ts'
 import { conclude, fact, type Case, type Other, type Verdict } from './verdict-case.ts'
 
@@ -80,7 +82,8 @@ export const shapeOfGroup = (
   const attempt = evidence?.attempts.find((one) => one.token === group.token)
   const gone = goneBefore((evidence?.removals ?? []).filter((removal) => removal.attemptId === attempt?.id))
   const survivors = attempt?.keeping ? possibleSurvivors(attempt.keeping) : []
-  return shapeOf(topology, members, { entrance: 'found', gone, recorded: attempt?.companions, survivors })
+  const mayBeIncomplete = attempt?.keeping?.requested?.isNewerThanBackup === true
+  return shapeOf(topology, members, { entrance: 'found', gone, recorded: attempt?.companions, survivors, mayBeIncomplete })
 }
 
 /** The attempt's latest removal that an operator closed without verification. */
@@ -130,6 +133,28 @@ const classifyRecords = ({ group, evidence, listed }: Case): Verdict | null => {
   return conclude('protected.removal-unreadable', [listed, fact('removal', evidence.readAt, `removal ${broken.id}: ${broken.unreadable}`)])
 }
 
+const holdFact = ({ id, targetType, targetId }: HoldFacts, now: number): Fact =>
+  fact('hold', now, `hold ${id} on ${targetType} ${targetId}`)
+
+/** Whether the group is newer than a restored backup, and no discard covers it. */
+export const awaitsDiscard = ({ group, evidence, policy, clock }: Case): boolean =>
+  signsOfGroup(group, evidence, { ...policy, now: clock.now }).some(({ code }) => code === 'newer-than-backup')
+
+/** Null if a label or flag keeps the whole group: advice to discard it would override that too. */
+const classifyNewer = ({ group, policy, clock, listed }: Case, signs: readonly Sign[], hold: HoldFacts | undefined): Verdict | null => {
+  const doubts = signs.filter(({ code }) => code === 'newer-than-backup')
+  if (doubts[0] === undefined || signsWith(signs, 'group').length > 0) return null
+  const ids = group.owner ? [group.owner.resource.nativeId] : doubts.flatMap((sign) => idOfSign(sign) ?? [])
+  const discardKeys = ids.map((id) => resourceKey(policy.provider, group.location, id))
+  const discard = `"leasehold discard ${discardKeys.join(' ')} --reason TEXT"`
+  const steps = hold
+    ? `Hold ${hold.id} protects it. Once it is unused, remove the hold and run ${discard}.`
+    : `To keep it, run "leasehold hold add ${discardKeys[0]} --reason TEXT". Once it is unused, run ${discard}.`
+  const text = `Newer than the restored backup, and may still be in use (${redact(ownerAndDeadline(group, policy))}). ${steps}`
+  const facts = [listed, fact('attempt', clock.now, signText(doubts[0])), ...(hold ? [holdFact(hold, clock.now)] : [])]
+  return { ...conclude('protected.newer-than-backup', facts), text, discardKeys }
+}
+
 /** The verdict of each sign that has its own, in order. The others are reported with the group's shape. */
 const reasons: readonly (readonly [SignCode, Other])[] = [
   ['keep-label', 'protected.keep'],
@@ -144,8 +169,10 @@ const reasons: readonly (readonly [SignCode, Other])[] = [
 export const classifyProtection = (one: Case): Verdict | null => {
   const { group, evidence, policy, clock, listed } = one
   const hold = holdOn(one)
-  if (hold) return conclude('protected.hold', [listed, fact('hold', clock.now, `hold ${hold.id} on ${hold.targetType} ${hold.targetId}`)])
   const signs = signsOfGroup(group, evidence, { ...policy, now: clock.now })
+  const newer = classifyNewer(one, signs, hold)
+  if (newer) return newer
+  if (hold) return conclude('protected.hold', [listed, holdFact(hold, clock.now)])
   const protectedBy = (reason: Other, sign: Sign): Verdict =>
     conclude(reason, [listed, fact('listing', clock.listingStartedAt, signText(sign))], sign.until ?? null)
   for (const [code, reason] of reasons) {

@@ -139,6 +139,11 @@ export const verdictReasons = {
   'contradiction.shared': entry('error', 'The resource is shared by several machines that name the same create attempt.', withFinding),
 
   'protected.hold': entry('info', 'A hold protects the resource.', withFinding),
+  'protected.newer-than-backup': entry(
+    'warning',
+    'The resource is newer than the restored backup, and may still be in use. It is deleted only after a discard.',
+    withFinding,
+  ),
   'protected.keep': entry('info', 'A keep label protects the resource.', withFinding),
   'protected.provider': entry('info', "The provider's deletion protection is on.", withFinding),
   'protected.saved': entry('info', 'The resource was saved from being deleted with its machine.', withFinding),

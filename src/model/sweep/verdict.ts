@@ -25,9 +25,10 @@ import { completeCell, type Inventory } from './inventory.ts'
 import { isLive } from '../lease/index.ts'
 import { proofTexts, proveGroup, proveMember } from './ownership.ts'
 import { lostOwnershipLabels } from '../labels/index.ts'
+import { shownBackstop } from './newer.ts'
 import { macExpected } from './own-identity.ts'
 import { conclude, fact, type Case, type Other, type Verdict } from './verdict-case.ts'
-import { classifyProtection } from './verdict-protection.ts'
+import { awaitsDiscard, classifyProtection } from './verdict-protection.ts'
 import { reasonOf, type ReasonOf } from './verdict-reasons.ts'
 
 const shown = (group: Group, clock: SweepClock): Fact => {
@@ -75,7 +76,10 @@ const classifyForeign = (group: Group, evidence: RefEvidence | null, clock: Swee
   if (evidence === null || ledger === null) {
     if (other) return conclude('foreign.other-installation', [listed, tag])
     const unknown = fact('ledger', evidence?.readAt ?? clock.now, 'no project of this installation issued this ref')
-    return conclude(unknownRefReason(group, policy), [listed, tag, unknown])
+    const verdict = conclude(unknownRefReason(group, policy), [listed, tag, unknown])
+    const isRunning = verdict.reason === 'contradiction.unknown-ref-of-ours' && group.owner?.power !== 'stopped'
+    const backstop = isRunning ? shownBackstop(group.owner, policy) : null
+    return backstop === null ? verdict : { ...verdict, backstop }
   }
   if (other) {
     const recorded = group.members.some((member) => evidence.attempts.some((attempt) => isResourceOf(attempt, member)))
@@ -272,7 +276,8 @@ const classifyCandidate = (one: Case): Verdict => {
       fact('coverage', inventory.endedAt, `the listing of ${policy.ownerKind} in ${group.location} is incomplete`),
     ])
   const margin = classifyMargin(one)
-  if (margin) return margin
+  // A group that waits for a discard is protected however young it is, and its finding is urgent.
+  if (margin && !awaitsDiscard(one)) return margin
   if (group.members.some((member) => member.labels === null)) return conclude('protected.labels-unreadable', [listed, state])
   if (group.members.some((member) => member.resource.scope !== policy.scope)) return conclude('contradiction.other-scope', [listed])
   if (group.members.some((member) => !policy.kinds.includes(member.resource.kind))) return conclude('contradiction.wrong-kind', [listed])
@@ -295,7 +300,11 @@ const classifyCandidate = (one: Case): Verdict => {
   for (const proof of proofs)
     facts.push(fact('attempt', evidence.readAt, `ownership of ${proof.kind} ${proof.immutableId} is verified by ${proofTexts[proof.by]}`))
   const reason = orphanReason(instance, bound, policy)
-  return { kind: 'orphan', reason, ...orphanText(reason, evidence, bound), facts, until: null, proofs }
+  const isNewer = evidence.attempts.some(({ token, keeping }) => token === group.token && keeping?.requested?.isNewerThanBackup)
+  const text = isNewer
+    ? { text: 'Newer than the restored backup, and a discard has approved its deletion.' }
+    : orphanText(reason, evidence, bound)
+  return { kind: 'orphan', reason, ...text, facts, until: null, proofs }
 }
 
 /**

@@ -34,6 +34,9 @@ export interface InstallationView {
   found: string
   stops: StopView[]
   keys: KeyView[]
-  /** Set by an adoption that deletes or holds machines, and by a fork that leaves boxes which the original database may not know. */
+  /**
+   * Set by an adoption that deletes or holds machines or finds newer ones, and by a fork that leaves boxes which the original
+   * database may not know.
+   */
   warning?: string
 }

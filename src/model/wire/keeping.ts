@@ -27,4 +27,6 @@ export interface KeepingView {
   fingerprint: string
   /** A sweep deletes the group, in `delete` mode and after a quarantine. Otherwise its removal does, at once. */
   isOrphan: boolean
+  /** Set for an orphan that no sweep will delete, because of the sweep mode. */
+  warning?: string
 }

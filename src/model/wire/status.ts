@@ -114,6 +114,8 @@ export interface StatusView {
   freezes: FreezeView[]
   /** The scopes in which removals are stopped because this database may be a copy. */
   stops: StopView[]
+  /** Which machines `running` lacks after a restore; null if none. Older coordinators omit it. */
+  notCounted?: string | null
   /** Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while. */
   circuits: CircuitView[]
   /** Only accounts limited by a setting or by their provider. */

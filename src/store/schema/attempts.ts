@@ -22,6 +22,7 @@ export interface AttemptsTable {
   /** The calling replica. Once it is known to be dead, its call on a local provider cannot create a resource any more. */
   called_by: string | null
   deadline_at: number
+  /** Read it with `attemptEndedAt`. */
   ended_at: number | null
   kind: string | null
   native_id: string | null

@@ -28,7 +28,7 @@ it('postpones a backstop for a sign on the group, a review and a stopped orphan'
   const others = Object.keys(effects)
     .map((code) => ({ code }))
     .filter((sign) => !postpones([sign]))
-  expect([others.length, signsWith(others, 'member').length, signsWith(others, 'doubt').length]).toEqual([7, 2, 5])
+  expect([others.length, signsWith(others, 'member').length, signsWith(others, 'doubt').length]).toEqual([8, 2, 6])
   expect([{ isUnderReview: true }, { members: stopped }, { members: stopped, standing: 'own' }].map((more) => postpones([], more))).toEqual(
     [true, true, false],
   )

@@ -11,11 +11,14 @@ const withForeign = (labels = {}) => machine({ takesAlong: ['d', 'x'], dependent
 const withClaim = (claim, more = {}) => machine({ dependents: [{ kind: 'claim', nativeId: 'c', ...claim }], ...more })
 const scratch = { scratchLabel: 'role=scratch' }
 const moved = { attachedTo: ['other'] }
+const newer = { isNewerThanBackup: true }
 const unrecorded = { companions: [] }
 
 const cases = [
   ['an untouched group', [machine(), disk()], {}, ''],
   ['an untouched orphan', [machine(), disk()], orphan, ''],
+  ['a group that is newer than a backup', [machine(), disk()], asked(newer), 'newer-than-backup m, newer-than-backup d'],
+  ['such a box that has stopped', [machine({ existence: 'going' })], asked(newer), 'newer-than-backup m'],
   ['a hold', [machine()], { block: 'hold 1' }, 'blocked'],
   ['a retention', [machine()], { isRetained: true }, 'retained'],
   ['a retention of nothing', [], { isRetained: true }, ''],

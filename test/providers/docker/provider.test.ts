@@ -3,7 +3,8 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { CreateOutcome, CreateRequest, ResourceIdentity } from '../../../src/providers/contract.ts'
 import { partName } from '../../../src/providers/docker/identity.ts'
 import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
-import { answer } from '../../keeping/support.ts'
+import { answer, discardNow } from '../../keeping/support.ts'
+import { adopt, backUp } from '../../support/backup.ts'
 import { cloudEngine } from '../../support/cloud-engine.ts'
 import { withDocker } from '../../support/services/docker-suite.ts'
 import { patience } from '../../support/until.ts'
@@ -119,6 +120,23 @@ withDocker('a box on an Engine', () => {
     // Control: without them it is deleted.
     await boxes.call('DELETE', `/containers/${reader}?force=1`)
     await e.when(id, ({ cleanup }) => cleanup.state === 'gone')
+    expect(await boxes.ofRef(ref)).toEqual(none)
+  })
+
+  it('that is newer than a restored backup and has stopped is kept until it is discarded', async () => {
+    const e = await cloudEngine(boxes.provider, 'engine', boxes.config)
+    const restore = await backUp(e.store)
+    const { ref, cloudID } = await e.lease()
+    const [container] = (await boxes.ofRef(ref)).containers
+    await boxes.call('POST', `/containers/${container}/kill`)
+    await restore()
+    await e.sweep()
+    await adopt(e.engine)
+    await e.sweep(3)
+    expect((await boxes.ofRef(ref)).containers).toEqual([container])
+    await discardNow(e, cloudID)
+    await e.sweep(3)
+    await e.eventually('the box is deleted', async () => (await boxes.ofRef(ref)).networks.length === 0)
     expect(await boxes.ofRef(ref)).toEqual(none)
   })
 

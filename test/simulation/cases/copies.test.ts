@@ -78,13 +78,13 @@ eachStore('a ledger that is older than the cloud', (open, database) => {
     // All other work continues.
     const fresh = await one.lease()
 
-    // After adoption, the resources that the database lost are kept and reported, and no longer pause removals.
+    // After adoption, the resources that the database lost are recorded and kept, and no longer pause removals.
     await adopt(one)
     await one.gone(ended.cloudID)
     await sweepOut(one)
     await one.gone(orphan.cloudID)
     expect(one.running().toSorted()).toEqual([lost.cloudID, fresh.cloudID].toSorted())
-    expect([await stopsOf(one), await reasons(one)]).toEqual([[], ['contradiction.unknown-ref-of-ours']])
+    expect([await stopsOf(one), await reasons(one)]).toEqual([[], ['protected.newer-than-backup']])
   })
 
   it("control: an unknown ref without a signed tag is ignored, even with this installation's id", async () => {
@@ -191,6 +191,10 @@ eachStore('a ledger that is older than the cloud', (open, database) => {
     await moved.advance(7_200)
     await moved.sweep()
     expect(await stopsOf(moved)).toMatchObject([{ code: 'rewound' }])
+    // A machine from after the adoption is not recorded, however many sweeps see it.
+    await sweepOut(moved)
+    expect(await reasons(moved)).toEqual(['contradiction.unknown-ref-of-ours', 'rewound'])
+    await expect(moved.attemptOf(late)).rejects.toThrow('no result')
     // After one of them forks, both continue.
     await forkInstallation(old.engine.context, root, { reason: 'it was moved', when: 'stopped' })
     await old.restart()

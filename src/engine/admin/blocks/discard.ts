@@ -8,9 +8,12 @@ import { waiverKeys, type OwnershipProblem } from '../../../model/removal/group-
 import { identityKey, named } from '../../../model/removal/identity.ts'
 import { discardRefusal } from '../../../model/keeping/discard-refusal.ts'
 import type { KeepingView, SignView } from '../../../model/wire/keeping.ts'
-import { discardOf, updateAttempt } from '../../../store/attempts.ts'
+import { discardOf, isNewerThanBackup, updateAttempt } from '../../../store/attempts.ts'
+import { listBackends, projectsSharing } from '../../../store/backends.ts'
+import { requestSweepOf } from '../../../store/cleanups.ts'
 import { wakeRow } from '../../../store/due.ts'
 import { appendEvents } from '../../../store/events.ts'
+import { isUnrecorded } from '../../../store/newer.ts'
 import { attemptsKeptBy, recordKeptIds } from '../../../store/watch.ts'
 import { requireApprover, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
@@ -41,6 +44,11 @@ const resolveGroup = async (context: EngineContext, actor: Actor, key: string): 
   const [, location, id = key] = /^[^/\s]+\/([^/\s]+)\/(\S+)$/.exec(key) ?? []
   const { ref, attemptId, isResource, disputedId } = await context.store.read(async (session) => {
     const found = await resolveKeyOrEnded(session, actor, key, now, 'discard')
+    if (found.kind === 'finding' && isUnrecorded(found.row))
+      throw new LeaseholdError(
+        'not_found',
+        `this installation created ${found.row.target_id}, but this database has no record of it, so it cannot be discarded. After an adoption, a sweep records it if its signed tag and create token can be verified; otherwise delete it at the provider`,
+      )
     const namesGroup = found.kind === 'owner' ? found.type !== 'resource' : found.kind === 'finding' && found.row.id === key
     const isDisputed = found.kind === 'finding' && found.row.code === 'contradiction' && found.row.target_type === 'resource'
     const disputed = isDisputed ? found.row.target_id.split('/').slice(2).join('/') : undefined
@@ -105,6 +113,8 @@ const readSigns = async (
   const keys = [...covered.map(signKey), ...waiverKeys(waived)]
   // The answer may name a resource for the next discard.
   await context.store.write((tx) => recordKeptIds(tx, attempt, [...covered, ...firm, ...remaining]))
+  const isOrphan = standing === 'orphan' && (group.removal === undefined || group.removal.row.state === 'gave-up')
+  const mode = context.sweepSettings(group.provider.name).mode.value
   const view = {
     instanceID: attempt.instance_id,
     name,
@@ -121,7 +131,11 @@ const readSigns = async (
     ],
     deletes,
     fingerprint: sha256(JSON.stringify([attempt.id, resources.map(identityKey).toSorted(), keys.toSorted(), deletes.toSorted()])),
-    isOrphan: standing === 'orphan' && (group.removal === undefined || group.removal.row.state === 'gave-up'),
+    isOrphan,
+    ...(isOrphan &&
+      mode !== 'delete' && {
+        warning: `sweep mode "${mode}" will not delete ${name}. Use delete mode within a day, or ${manualRemedy(group, keeping)}`,
+      }),
   }
   return { keys, view }
 }
@@ -132,9 +146,19 @@ export const getKeeping = async (context: EngineContext, actor: Actor, key: stri
   return (await readSigns(context, await resolveGroup(context, actor, key), signal)).view
 }
 
+/** No tag names the project of a box that is newer than a backup, so in a shared account it may be another project's. */
+const requireEveryOwner = async ({ store }: EngineContext, actor: Actor, { attempt }: Watched): Promise<void> => {
+  if (actor.project === null || !isNewerThanBackup(attempt)) return
+  if (projectsSharing(await store.read((session) => listBackends(session, null)), attempt).length === 0) return
+  throw new LeaseholdError(
+    'forbidden',
+    `${attempt.instance_id} is newer than the restored backup, and may belong to another project of its account; discard it with a token for all projects`,
+  )
+}
+
 /**
  * Overrides exactly the signs and lost tags that the fingerprint names, for a day. The removal path still verifies the rest of the
- * ownership, and obeys any other sign.
+ * ownership, and obeys any other sign. For an orphan in `delete` mode, this requests the sweep that starts its quarantine.
  * @throws LeaseholdError forbidden, not_found, bad_request, backend_unavailable, removal_changed
  */
 export const discardKept = async (
@@ -152,6 +176,7 @@ export const discardKept = async (
   const { attempt, lease, removal } = group
   if (lease && !removal && isInUse(group))
     throw new LeaseholdError('bad_request', `lease ${lease.id} still has this box; end it first with "leasehold stop ${lease.id}"`)
+  await requireEveryOwner(context, actor, group)
   const { keys, view } = await readSigns(context, subject, signal)
   const refusal = discardRefusal(view)
   if (refusal !== null) throw new LeaseholdError('bad_request', refusal)
@@ -165,6 +190,7 @@ export const discardKept = async (
     const discard = withDiscarded(discardOf(attempt), keys, tx.now)
     await updateAttempt(tx, attempt.id, { discard: JSON.stringify(discard) })
     if (removal) await wakeRow(tx, 'removals', removal.row.id)
+    if (view.isOrphan && view.warning === undefined) await requestSweepOf(tx, [{ project: attempt.project, name: attempt.backend }])
     const about = { project: attempt.project, scope: attempt.scope, ref: attempt.ref, ...(removal ? { removalId: removal.row.id } : {}) }
     await auditOperator(tx, actor, about, { action: 'discard', members: view.members, signs: texts, fingerprint: view.fingerprint, reason })
     const targets = [...(lease ? [leaseTarget(lease)] : []), { type: 'instance', id: attempt.instance_id, name: view.name }]
@@ -173,5 +199,6 @@ export const discardKept = async (
     ])
   })
   context.signals.wake('remove')
+  context.signals.wake('sweep')
   return view
 }

@@ -3,6 +3,9 @@
  * as disks. For a resource without any record, its tags are read from the provider.
  */
 import { isRef } from '../../../model/ids.ts'
+import type { ShownBackstop } from '../../../model/sweep/newer.ts'
+import { isNewerThanBackup } from '../../../store/attempts.ts'
+import { listBackends, projectsSharing } from '../../../store/backends.ts'
 import { rowsIn } from '../../../store/bulk.ts'
 import type { Session } from '../../../store/store.ts'
 import type { Actor } from '../../actor.ts'
@@ -48,12 +51,23 @@ export interface Ownership {
   exists: boolean
   /** The ref or attempt token of a resource without a record. */
   origin?: string | null
+  /** Other projects that may own it, because it is newer than a backup and no tag names its project. */
+  sharedWith?: string[]
+  /** The backstop that its machine shows, if this installation created that and has no record of it. */
+  unrecorded?: ShownBackstop | undefined
+}
+
+const sharersOf = async (session: Session, target: string, { nativeId }: ResourceName): Promise<string[]> => {
+  const ids = (await withMember(session, nativeId)).flatMap(({ key, row }) => (key === target ? (row.attempt_id ?? []) : []))
+  const newer = (await rowsIn(session, 'attempts', 'id', ids)).find((row) => isNewerThanBackup(row))
+  return newer ? projectsSharing(await listBackends(session, null), newer) : []
 }
 
 /** Call this before taking any lock: it may scan tables and call the provider. */
 export const ownersOf = async (context: EngineContext, actor: Actor, target: string, name: ResourceName): Promise<Ownership> => {
   const recorded = await context.store.read((session) => recordedOwners(session, target, name))
-  if (recorded.size > 0) return { owners: [...recorded], exists: false }
+  if (recorded.size > 0)
+    return { owners: [...recorded], exists: false, sharedWith: await context.store.read((session) => sharersOf(session, target, name)) }
   const lookup = await readLive(context, actor, target, AbortSignal.timeout(readTimeoutMs))
   if (lookup.kind === 'unknown') return { owners: [], exists: false }
   const { ref } = lookup
@@ -62,5 +76,6 @@ export const ownersOf = async (context: EngineContext, actor: Actor, target: str
     if (ref !== null) return ownersOfRefs(session, [ref])
     return token === null ? [] : ownersOfToken(session, token)
   })
-  return { owners, exists: true, origin: ref ?? token }
+  const isUnrecorded = lookup.kind === 'judged' && lookup.explained.reason === 'contradiction.unknown-ref-of-ours'
+  return { owners, exists: true, origin: ref ?? token, unrecorded: isUnrecorded ? lookup.explained.outlook?.backstop : undefined }
 }

@@ -19,8 +19,9 @@ import { resolveSlug } from '../../leases/name.ts'
 import { hasCode } from '../../leases/named-boxes.ts'
 import { event, type Target } from '../../record.ts'
 import { tooLateWarning } from './hold-late.ts'
-import { ownersOf } from './hold-owner.ts'
+import { ownersOf, type Ownership } from './hold-owner.ts'
 import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
+import { uncoveredWarnings } from './hold-uncovered.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { requireScope } from '../access/scopes.ts'
 
@@ -57,14 +58,16 @@ const notFound = (input: HoldInput): LeaseholdError =>
   )
 
 /** An operator of one project can hold only that project's resources, because a hold blocks every removal, whoever requested it. */
-const resourceOf = (actor: Actor, input: HoldInput, owners: readonly string[]): Found => {
+const resourceOf = (actor: Actor, input: HoldInput, { owners, sharedWith = [] }: Ownership): Found => {
+  if (actor.project !== null && sharedWith.includes(actor.project))
+    return { id: input.targetID, name: input.targetID, project: actor.project }
   const [owner] = owners
   if (actor.project !== null && (owners.length !== 1 || owner !== actor.project)) throw notFound(input)
   return { id: input.targetID, name: input.targetID, project: owners.length === 1 && owner !== undefined ? owner : null }
 }
 
-/** @param owners the owning projects, if the target is a resource */
-const targetOf = async (tx: Tx, actor: Actor, input: HoldInput, owners: readonly string[]): Promise<Found> => {
+/** @param ownership of the target, if it is a resource */
+const targetOf = async (tx: Tx, actor: Actor, input: HoldInput, ownership: Ownership): Promise<Found> => {
   switch (input.targetType) {
     case 'lease': {
       const lease = await resolveLease(tx, actor, input.targetID, tx.now, 'hold')
@@ -84,7 +87,7 @@ const targetOf = async (tx: Tx, actor: Actor, input: HoldInput, owners: readonly
       await requireScope(tx, actor, input.targetID)
       return { id: input.targetID, name: input.targetID, project: actor.project }
     case 'resource':
-      return resourceOf(actor, input, owners)
+      return resourceOf(actor, input, ownership)
   }
 }
 
@@ -129,11 +132,11 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
   const name = input.targetType === 'resource' ? parseResourceName(input.targetID) : null
   // The error lists the locations of all projects, so only global operators get it. Others can hold only their own resources anyway.
   if (name !== null && actor.project === null) await requireLocation(context, name)
-  const { owners, exists, origin } =
-    name === null ? { owners: [], exists: false, origin: null } : await ownersOf(context, actor, input.targetID, name)
+  const ownership: Ownership = name === null ? { owners: [], exists: false } : await ownersOf(context, actor, input.targetID, name)
+  const { owners, exists, origin, unrecorded } = ownership
   await context.catchUp()
   const { row, seen } = await context.store.write(async (tx) => {
-    const target = await targetOf(tx, actor, input, owners)
+    const target = await targetOf(tx, actor, input, ownership)
     const until = input.durationSeconds == null ? null : tx.now + input.durationSeconds * 1000
     const hold = await insertHold(tx, {
       id: `hd_${uuidv7Hex(tx.now)}`,
@@ -164,7 +167,8 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
   const hold = holdView(row)
   const unmoved = seen ? await postponeForHold(context, hold, origin) : notSeenYet(row.target_id)
   const late = await context.store.read((session) => tooLateWarning(session, hold))
-  const warning = [late, unmoved].filter((one) => one !== null).join('; ')
+  const uncovered = await context.store.read((session) => uncoveredWarnings(session, hold, unrecorded))
+  const warning = [late, unmoved, ...uncovered].filter((one) => one !== null).join('; ')
   return warning === '' ? hold : { ...hold, warning }
 }
 

@@ -5,20 +5,24 @@
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { describePlace, type Place } from '../../../model/installation/place.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { leftByForkText, unlistedBoxesText } from '../../../model/installation/stop.ts'
+import { leftByForkText, unlistedBoxesText, unrecordedText } from '../../../model/installation/stop.ts'
 import type { InstallationView, StopView } from '../../../model/wire/installation.ts'
+import { listBackends } from '../../../store/backends.ts'
+import { requestSweepOf } from '../../../store/cleanups.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { lockInstallation, readInstallation, updateInstallation, type InstallationRow } from '../../../store/installation.ts'
 import { addKey, listKeys } from '../../../store/keys.ts'
+import { unrecordedMachines, unsweptSince } from '../../../store/newer.ts'
 import { readMark } from '../../../store/restore-marker.ts'
 import { readLocation } from '../../../store/location.ts'
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import { endStops, everywhere, listStops, type StopRow } from '../../../store/stops.ts'
 import type { Session } from '../../../store/store.ts'
-import { requireGlobalAdmin, requireOperator, type Actor } from '../../actor.ts'
+import { requireGlobalAdmin, requireOperator, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { adoptFleets } from '../../installation/adopt-fleets.ts'
-import { adoptionText, holdMachines, machineText, surveyMachines } from '../../installation/adopt-machines.ts'
+import { holdMachines, machineText, surveyMachines } from '../../installation/adopt-machines.ts'
+import { adoptionText, deletedByAdoption, listAccounts } from '../../installation/adopt-preview.ts'
 import { forkWithin } from '../../installation/fork.ts'
 import { moveLocalBackends } from '../../installation/local-backends.ts'
 import { freshKey } from '../../identity/keyring.ts'
@@ -37,10 +41,25 @@ export const visibleStops = async (session: Session, actor: Actor): Promise<Stop
   return rows.filter((row) => row.scope === everywhere || own.has(row.scope)).map(stopView)
 }
 
-/** For lists of machines, which are incomplete if this database is a copy. */
-export const copyWarnings = async ({ store }: EngineContext, actor: Actor): Promise<string[]> => {
-  const stops = await store.read((session) => visibleStops(session, actor))
-  return stops.length === 0 ? [] : [`this database may have been restored or copied: ${unlistedBoxesText}`]
+const isSwept = (context: EngineContext, provider: string): boolean =>
+  context.providers.get(provider)?.list !== undefined && context.sweepSettings(provider).mode.value !== 'off'
+
+/** Which machines are missing from lists and costs, because this database may be a copy or has no record of them; null if none is. */
+export const readNotCounted = async (session: Session, context: EngineContext, actor: Actor): Promise<string | null> => {
+  if ((await visibleStops(session, actor)).length > 0) return unlistedBoxesText
+  const adoptedAt = (await readInstallation(session))?.adopted_at ?? null
+  const unswept = adoptedAt === null ? [] : await unsweptSince(session, adoptedAt)
+  if (unswept.some(({ project, provider }) => seesProject(actor, project) && isSwept(context, provider))) return unlistedBoxesText
+  const scopes = actor.project === null ? null : await scopesOfProject(session, actor.project)
+  const unrecorded = (await unrecordedMachines(session)).filter(({ scope }) => scopes?.has(scope ?? '') ?? true)
+  return unrecorded.length === 0 ? null : unrecordedText(unrecorded.length)
+}
+
+/** For lists of machines. */
+export const copyWarnings = async (context: EngineContext, actor: Actor): Promise<string[]> => {
+  const text = await context.store.read((session) => readNotCounted(session, context, actor))
+  if (text === null) return []
+  return [text === unlistedBoxesText ? `this database may have been restored or copied: ${text}` : `not counted: ${text}`]
 }
 
 const viewOf = async (session: Session, actor: Actor, place: Place): Promise<InstallationView> => {
@@ -85,7 +104,8 @@ const unconfirmed = (effects: string | null): LeaseholdError =>
 
 /**
  * Makes this database authoritative at its current location, with an epoch newer than any seen so far. The answer, also the one that
- * asks for confirmation, names the machines that this deletes or holds.
+ * asks for confirmation, names the machines that this deletes or holds, and those that are newer than the backup. The sweeps that it
+ * requests record those.
  * @param input.original the operator's confirmation that no coordinator uses the other database, which cannot be checked from here
  * @throws LeaseholdError forbidden, bad_request, not_stopped
  */
@@ -101,14 +121,18 @@ export const adoptInstallation = async (
     marker: await readMark(session),
   }))
   if ((await context.store.read(listStops)).length === 0) throw notStopped('adopt')
-  const machines = await surveyMachines(context)
-  const effects = adoptionText(machines)
-  await context.store.write(async (tx) => {
+  const [machines, accounts] = await Promise.all([surveyMachines(context), listAccounts(context)])
+  const effects = await context.store.write(async (tx) => {
     const row = await lockInstallation(tx)
     const stops = await endStops(tx)
     if (stops.length === 0) throw notStopped('adopt')
-    if (input.original !== 'stopped') throw unconfirmed(effects)
-    const epoch = Math.max(row.epoch, ...stops.map((stop) => stop.epoch ?? 0)) + 1
+    await holdMachines(tx, machines)
+    const { wiped, held: heldBoxes } = await adoptFleets(tx, stops)
+    const deleted = await deletedByAdoption(tx, tx.now, machines, heldBoxes)
+    const text = adoptionText({ ...accounts, deleted, held: machines.held, heldBoxes })
+    // The preview is the adoption itself, which this error rolls back.
+    if (input.original !== 'stopped') throw unconfirmed(text)
+    const epoch = Math.max(row.epoch, ...accounts.epochs, ...stops.map((stop) => stop.epoch ?? 0)) + 1
     // The marker file may come from a newer state of the database, so move past it.
     const mark = Math.max(row.mark, marker?.mark ?? 0) + 1
     await updateInstallation(tx, { epoch, mark, place: JSON.stringify(place), adopted_at: tx.now })
@@ -121,8 +145,6 @@ export const adoptInstallation = async (
     )
     const targets = [installationTarget(row.installation_id)]
     await appendEvents(tx, [event(tx, 'installation.adopted', { epoch, reason }, { project: null, actor: actor.name, targets })])
-    await holdMachines(tx, machines)
-    const fleets = await adoptFleets(tx, stops)
     const backends = await moveLocalBackends(tx, Math.max(...stops.map((stop) => stop.since_at)))
     const body = {
       action: 'installation-adopt',
@@ -130,9 +152,9 @@ export const adoptInstallation = async (
       epoch,
       reason,
       stops: stops.map(stopView),
-      fleets,
+      fleets: { wiped, held: heldBoxes.length },
       backends,
-      deleted: machines.deleted.map(machineText),
+      deleted,
       held: machines.held.map(({ machine }) => machineText(machine)),
     }
     await auditOperator(
@@ -142,7 +164,14 @@ export const adoptInstallation = async (
       { ...body, from: row.place === null ? null : (JSON.parse(row.place) as Place), to: place },
     )
     await wakeBlockedRemovals(tx)
+    await requestSweepOf(
+      tx,
+      (await listBackends(tx, null)).filter(({ provider }) => isSwept(context, provider)),
+    )
+    return text
   })
+  context.signals.wake('sweep')
+  context.signals.wake('fleet')
   context.signals.wake('remove')
   context.signals.wake('provision')
   context.signals.wake('backstop')

@@ -15,7 +15,7 @@ import { lockMs } from '../../pipeline/index.ts'
 import { needingReview, openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
 import { countWaiting, visibleBudgets } from './budgets.ts'
 import { visibleFreezes } from '../blocks/freezes.ts'
-import { visibleStops } from '../blocks/installation.ts'
+import { readNotCounted, visibleStops } from '../blocks/installation.ts'
 import { readReviewQueue } from './review-queue.ts'
 
 const countByState = async (session: Session, table: QueueTable, project: string | null): Promise<Record<string, number>> => {
@@ -72,6 +72,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       expiryPaused: running.expiryPaused,
       freezes: await visibleFreezes(session, actor),
       stops: await visibleStops(session, actor),
+      notCounted: await readNotCounted(session, context, actor),
       circuits: await visibleCircuits(session, actor, now),
       budgets: await visibleBudgets(session, context, actor, now),
       waiting: await countWaiting(session, project),

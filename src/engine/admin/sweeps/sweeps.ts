@@ -2,11 +2,10 @@
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { SweepOrphanView, SweepView } from '../../../model/wire/index.ts'
 import { listBackends, type BackendRow } from '../../../store/backends.ts'
-import { enrol } from '../../../store/cleanups.ts'
-import { wakeRow } from '../../../store/due.ts'
+import { requestSweepOf } from '../../../store/cleanups.ts'
 import { listFindings } from '../../../store/findings.ts'
 import { listSweeps as list, sweepById, type SweepRow } from '../../../store/sweeps.ts'
-import type { Session, Tx } from '../../../store/store.ts'
+import type { Session } from '../../../store/store.ts'
 import { projectFor, requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { refuseBackend, requireKnown } from '../../reports/validate-filters.ts'
@@ -62,19 +61,6 @@ export const backendsFor = async (context: EngineContext, actor: Actor, input: S
       `${backends.map((one) => obstacleOf(context, one)).join('; ')}; "leasehold admin config" shows the settings`,
     )
   return able
-}
-
-/**
- * Makes each backend due now, or right after its sweep in progress.
- * @returns the time of the request
- */
-export const requestSweepOf = async (tx: Tx, backends: readonly Pick<BackendRow, 'project' | 'name'>[]): Promise<number> => {
-  for (const { project, name } of backends) {
-    await enrol(tx, project, name, tx.now)
-    await tx.db.updateTable('cleanups').set({ requested_at: tx.now }).where('id', '=', `${project}/${name}`).execute()
-    await wakeRow(tx, 'cleanups', `${project}/${name}`)
-  }
-  return tx.now
 }
 
 const orphansOf = (context: EngineContext, backend: BackendRow, now: number): Promise<SweepOrphanView[]> =>

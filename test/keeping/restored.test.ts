@@ -1,0 +1,417 @@
+/** Machines that are newer than a restored backup. */
+import { describe, expect, it } from 'vitest'
+import {
+  addBackend,
+  addHold,
+  adoptInstallation,
+  createFleet,
+  createProject,
+  forkInstallation,
+  getKeeping,
+  listFleets,
+  listHolds,
+  readStatus,
+  removeHold,
+  rotateKey,
+} from '../../src/engine/admin/index.ts'
+import { listMachines } from '../../src/engine/explain/machines.ts'
+import { withAws } from '../support/aws/suite.ts'
+import { adopt, backUp, previewOf } from '../support/backup.ts'
+import { drain, runSweep } from '../support/drain.ts'
+import { root } from '../support/engine.ts'
+import { advance } from '../support/stores.ts'
+import { aws, azure, gcp, hetzner, simulated } from './clouds.ts'
+import { answer, discardNow, never, priced, reportOnly, retain, short, wrapProvider } from './support.ts'
+
+const hour = { ttlSeconds: 3600, idleTimeoutSeconds: 1800 }
+const newer = 'protected.newer-than-backup'
+
+const status = (e) => readStatus(e.engine.context, root, { version: 'test', expiryPaused: null })
+const rows = (e, table) => e.store.read(({ db }) => db.selectFrom(table).selectAll().execute())
+const reasons = async (e) =>
+  (await rows(e, 'findings'))
+    .flatMap((row) => (row.state === 'open' ? (JSON.parse(row.evidence).verdict?.reason ?? row.code) : []))
+    .toSorted()
+const hold = (e, targetID, actor = root, targetType = 'resource') =>
+  addHold(e.engine.context, actor, { targetType, targetID, reason: 'in use' })
+const deadlineOf = (e, { machine }) => new Date(e.cloud.look(machine).deadlineAt).toISOString()
+const machines = (e) => listMachines(e.engine.context, root, { sort: 'name', order: 'asc', limit: 100, offset: 0 })
+
+/** Makes one box after the backup, and restores that. */
+const restored = async (e, input = {}, meanwhile = async (_box) => {}) => {
+  const restore = await backUp(e.store)
+  const box = await e.box(input)
+  await meanwhile(box)
+  await e.pass(1)
+  await restore()
+  await e.pass(1)
+  return box
+}
+
+/** Runs the discard that each finding prints, and lets the sweeps work. */
+const discardAll = async (e) => {
+  for (const { message } of await e.findings())
+    for (const key of /"leasehold discard (.+) --reason/.exec(message)[1].split(' ')) await discardNow(e, key)
+  await e.sweep(3)
+  await e.pass(10)
+  await e.sweep()
+}
+
+const recordsAndDiscards = async (e) => {
+  const box = await restored(e)
+  const made = await e.leftovers()
+  await adopt(e.engine)
+  expect(await reasons(e)).toEqual([newer])
+  await e.sweep(3)
+  expect([await e.leftovers(), await rows(e, 'leases'), await rows(e, 'removals')]).toEqual([made, [], []])
+  expect(await machines(e)).toMatchObject([{ kind: 'orphan', cloudID: box.machine, owner: 'root' }])
+  await discardNow(e, box.machine)
+  await e.sweep(3)
+  await e.pass(10)
+  await e.sweep()
+  expect([await e.leftovers(), await reasons(e), await machines(e)]).toEqual([[], [], []])
+}
+
+withAws('a newer machine on aws', () => {
+  it('is recorded, and one discard deletes it with its key pair', async () => recordsAndDiscards(await aws()))
+})
+
+describe('a machine that is newer than the backup', () => {
+  it.each(Object.entries({ simulated, gcp, hetzner, azure }))(
+    'on %s is recorded without a lease, and deleted only by a discard',
+    async (_, open) => recordsAndDiscards(await open()),
+  )
+
+  it('is counted and needs review, and its backstop still ends it', async () => {
+    const e = await simulated(priced)
+    const box = await restored(e, hour)
+    const deadline = deadlineOf(e, box)
+    expect(await previewOf(e.engine)).toContain(`${box.machine} (owner root, backstop at ${deadline})`)
+    expect((await status(e)).notCounted).toContain('not listed or counted')
+    await adopt(e.engine)
+    await e.pass(1)
+    const { notCounted, running, review } = await status(e)
+    expect([notCounted, running.count, running.perHour]).toEqual([null, 1, [expect.objectContaining({ amount: 0.5 })]])
+    expect(review.items).toMatchObject([{ message: expect.stringContaining(`may still be in use (owner root, backstop at ${deadline})`) }])
+    expect((await machines(e))[0].endedBy).toContain('its backstop at')
+    expect((await answer(e, box.machine)).join()).toContain('be destroyed with its disk at')
+    await e.pass(75, 5)
+    expect([e.leftovers(), await reasons(e), await machines(e)]).toEqual([[], [], []])
+  })
+
+  it.each(['before', 'after'])('outlives its backstop under a hold from %s the adoption', async (when) => {
+    const e = await simulated()
+    const box = await restored(e, hour)
+    if (when === 'after') await adopt(e.engine)
+    const deadline = deadlineOf(e, box)
+    const { id, warning } = await hold(e, box.machine)
+    expect(warning).toEqual(when === 'after' ? undefined : expect.stringContaining(`will be destroyed at ${deadline}`))
+    expect((await answer(e, box.machine)).join().includes(`destroyed with its disk at ${deadline}`)).toBe(when === 'before')
+    if (when === 'before') await adopt(e.engine)
+    await e.pass(48 * 60, 240)
+    expect(e.exists(box.machine)).toBe(true)
+    await expect(discardNow(e, box.machine)).rejects.toThrow('First lift the hold')
+    await removeHold(e.engine.context, root, id)
+    await e.pass(28 * 60, 240)
+    expect(e.exists(box.machine)).toBe(false)
+  })
+
+  it.each([true, false])("gets adoption's hold only if its backstop was postponed (%s)", async (isRetained) => {
+    const e = await simulated()
+    const box = await restored(e, hour, async ({ lease }) => isRetained && (await retain(e, lease)))
+    await adopt(e.engine)
+    await e.pass(27 * 60, 180)
+    expect([e.exists(box.machine), (await listHolds(e.engine.context, root)).length]).toEqual([isRetained, Number(isRetained)])
+  })
+
+  it('stays if it was retained on a provider whose deadline does not show that', async () => {
+    const e = await hetzner()
+    const box = await restored(e, short, ({ lease }) => retain(e, lease))
+    await adopt(e.engine)
+    await e.pass(48 * 60, 240)
+    expect([e.exists(box.machine), await reasons(e)]).toEqual([true, [newer]])
+  })
+
+  it('is not confused with a replacement that has its name and tags', async () => {
+    const e = await hetzner()
+    const box = await restored(e)
+    await adopt(e.engine)
+    await discardNow(e, box.machine)
+    const { servers } = e.world.fake
+    const old = e.world.serverOf({ nativeId: box.machine })
+    box.deleteMachine()
+    servers.set(old.id + 500, { ...old, id: old.id + 500, public_net: { ...old.public_net, ipv4: null, ipv6: null } })
+    await e.sweep(4)
+    expect([servers.size, await reasons(e)]).toEqual([1, expect.arrayContaining(['contradiction.another-identity'])])
+  })
+
+  it('needs a discard of its machine, and one of a part is not enough', async () => {
+    const e = await simulated()
+    const box = await restored(e)
+    await adopt(e.engine)
+    await discardNow(e, box.member)
+    await e.sweep(3)
+    expect([e.exists(box.machine), e.exists(box.member), await reasons(e)]).toEqual([true, true, [newer]])
+  })
+
+  it('keeps a disk that was saved from it, and a discard that has expired deletes nothing', async () => {
+    const e = await simulated()
+    const box = await restored(e, {}, (one) => one.turnFlagOff())
+    await adopt(e.engine)
+    await hold(e, box.machine).then(({ id }) => removeHold(e.engine.context, root, id))
+    await discardNow(e, box.machine)
+    await e.store.write(({ db }) =>
+      db
+        .updateTable('attempts')
+        .set((eb) => ({ discard: eb.fn('json_set', ['discard', eb.val('$.until'), eb.val(0)]) }))
+        .execute(),
+    )
+    await e.sweep(3)
+    expect(e.exists(box.machine)).toBe(true)
+    await discardNow(e, box.machine)
+    await e.sweep(3)
+    await e.pass(10)
+    expect(e.leftovers()).toEqual([box.member])
+  })
+
+  it('can be discarded after a restart, and then needs its plan approved', async () => {
+    const e = await simulated()
+    const box = await restored(e)
+    box.stop()
+    await adopt(e.engine)
+    box.start()
+    await e.sweep()
+    await discardNow(e, box.machine)
+    await e.sweep(3)
+    expect([e.exists(box.machine), await reasons(e)]).toEqual([true, expect.arrayContaining(['plan-waiting'])])
+  })
+
+  it('leaves parts that are recorded, and wait for a discard too', async () => {
+    const e = await simulated({ cascade: 'keep' })
+    const box = await restored(e, {}, (one) => one.deleteMachine())
+    await adopt(e.engine)
+    await e.sweep(3)
+    expect([e.exists(box.machine), e.exists(box.member), await reasons(e)]).toEqual([false, true, [newer]])
+    await discardAll(e)
+    expect([e.leftovers(), await reasons(e)]).toEqual([[], []])
+  })
+
+  it('is recorded by a later sweep, if the first cannot list it', async () => {
+    const e = await simulated()
+    await restored(e)
+    const mend = wrapProvider(e, () => ({ scope: async () => ({ kind: 'unknown', error: 'no answer' }) }))
+    expect((await adopt(e.engine)).warning).toContain('could not be listed: default/cloud (no answer)')
+    expect((await status(e)).notCounted).toContain('not listed or counted')
+    mend()
+    await e.sweep()
+    expect([await reasons(e), (await status(e)).notCounted]).toEqual([[newer], null])
+  })
+
+  it('is recorded once its backend is added again', async () => {
+    const e = await simulated()
+    await restored(e)
+    const [{ config }] = await rows(e, 'backends')
+    for (const table of ['cleanups', 'backends']) await e.store.write(({ db }) => db.deleteFrom(table).execute())
+    await adopt(e.engine)
+    await addBackend(e.engine.context, root, { name: 'again', provider: 'simulated', config: JSON.parse(config) })
+    await e.sweep()
+    expect(await reasons(e)).toEqual([newer])
+  })
+
+  it.each(['lost', 'in the backup'])('is recorded for each attempt of a ref that is %s', async (ref) => {
+    const e = await simulated({ group: 'machine' })
+    let restore = await backUp(e.store)
+    let calls = 0
+    // The first machine appears only after its attempt was given up.
+    const late = []
+    wrapProvider(e, (real) => ({
+      async create(request, call) {
+        if (++calls > 1) return real.create(request, call)
+        late.push(() => real.create(request, call))
+        if (ref === 'in the backup') restore = await backUp(e.store)
+        return { kind: 'uncertain', message: 'no answer', resource: null }
+      },
+    }))
+    await e.box()
+    await late[0]()
+    await e.pass(1)
+    await restore()
+    await e.pass(30, 2)
+    await adopt(e.engine)
+    await e.sweep()
+    expect((await machines(e)).map(({ cloudID }) => cloudID).toSorted()).toEqual(e.leftovers().toSorted())
+    expect((await reasons(e)).filter((reason) => reason === newer)).toHaveLength(ref === 'lost' ? 2 : 1)
+  })
+})
+
+describe('a group is not recorded', () => {
+  it('if its key was made after the backup, and nothing is promised for it', async () => {
+    const e = await simulated()
+    const restore = await backUp(e.store)
+    await rotateKey(e.engine.context, root, { reason: 'scheduled' })
+    const box = await e.box(hour)
+    await e.pass(1)
+    await restore()
+    expect((await adopt(e.engine)).warning).toContain('cannot be recorded')
+    const deadline = deadlineOf(e, box)
+    expect([await rows(e, 'ledger'), (await status(e)).notCounted]).toEqual([[], expect.stringContaining('1 machine that')])
+    expect((await hold(e, box.machine)).warning).toContain(`destroyed at ${deadline}`)
+    expect((await hold(e, 'default', root, 'project')).warning).toContain(`destroyed at ${deadline}`)
+    expect((await answer(e, box.machine)).join()).toContain(`destroyed with its disk at ${deadline}`)
+    await expect(discardNow(e, box.machine)).rejects.toThrow('this installation created')
+    await e.pass(70, 10)
+    await e.sweep()
+    expect([e.leftovers(), (await status(e)).notCounted]).toEqual([[], null])
+  })
+
+  it('if it is a clone that has only the tags', async () => {
+    const e = await simulated({ group: 'machine' })
+    await restored(e, {}, (box) => {
+      e.cloud.copy(box.machine)
+      box.deleteMachine()
+    })
+    await adopt(e.engine)
+    expect([await rows(e, 'ledger'), await reasons(e)]).toEqual([[], ['contradiction.unknown-ref-of-ours']])
+  })
+
+  it.each(['before an adoption', 'by a fork'])('%s', async (when) => {
+    const e = await simulated()
+    await restored(e)
+    if (when === 'by a fork') {
+      await adopt(e.engine)
+      await e.store.write(({ db }) => db.deleteFrom('attempts').execute())
+      await e.store.write(({ db }) => db.deleteFrom('ledger').execute())
+      const { installation } = await forkInstallation(e.engine.context, root, { reason: 'a test copy', when: 'always' })
+      e.engine.context.installation.installation_id = installation
+    }
+    await e.sweep()
+    expect(await rows(e, 'ledger')).toEqual([])
+  })
+})
+
+describe('in an account that two projects share', () => {
+  const bea = { name: 'bea', role: 'admin', project: 'other', onlyLease: null }
+  const shared = async () => {
+    const e = await simulated()
+    await createProject(e.engine.context, root, 'other')
+    const [{ config }] = await rows(e, 'backends')
+    await addBackend(e.engine.context, root, { project: 'other', name: 'cloud', provider: 'simulated', config: JSON.parse(config) })
+    const box = await restored(e, hour)
+    await adopt(e.engine)
+    const [{ project }, ...more] = await rows(e, 'attempts')
+    expect([more, await reasons(e)]).toEqual([[], [newer]])
+    const sweep = async () => {
+      await e.pass(1)
+      await runSweep(e.engine, root, { project })
+    }
+    return { e, box, sweep, owner: { ...bea, project }, other: { ...bea, project: project === 'other' ? 'default' : 'other' } }
+  }
+
+  it('either can hold a newer machine, and neither can discard it alone', async () => {
+    const { e, box, owner, other } = await shared()
+    await expect(discardNow(e, box.machine, owner)).rejects.toMatchObject({ code: 'forbidden' })
+    expect(await hold(e, box.machine, other)).not.toHaveProperty('warning')
+    await e.pass(180, 30)
+    expect(e.exists(box.machine)).toBe(true)
+  })
+
+  it('a hold on the other project blocks the deletion, and warns that it postpones nothing', async () => {
+    const { e, box, sweep, other } = await shared()
+    const deadline = deadlineOf(e, box)
+    const { id, warning } = await hold(e, other.project, root, 'project')
+    expect(warning).toContain('postpones no backstop')
+    await discardNow(e, box.machine)
+    for (let round = 0; round < 20; round++) await sweep()
+    expect([e.exists(box.machine), deadlineOf(e, box), (await rows(e, 'removals'))[0].held_by]).toEqual([true, deadline, `hold ${id}`])
+    expect((await answer(e, box.machine)).join()).toContain('be destroyed with its disk at')
+    await removeHold(e.engine.context, root, id)
+    await e.pass(5)
+    expect(e.leftovers()).toEqual([])
+  })
+})
+
+describe('the discard of an orphan', () => {
+  const keptOrphan = async () => {
+    const e = await simulated()
+    const box = await e.box()
+    await e.abandon(box.lease)
+    box.labelMachine('DoNotDelete', 'true')
+    await e.sweep(3)
+    return { e, box }
+  }
+
+  it('requests its sweep in an idle account', async () => {
+    const { e, box } = await keptOrphan()
+    expect(await discardNow(e, box.machine)).not.toHaveProperty('warning')
+    await e.pass(40, 5)
+    expect(e.leftovers()).toEqual([])
+  })
+
+  it('says that report mode will not delete it', async () => {
+    const { e, box } = await keptOrphan()
+    reportOnly(e)
+    expect((await getKeeping(e.engine.context, root, box.machine, never)).warning).toContain('sweep mode "report" will not delete')
+  })
+})
+
+describe('adoption', () => {
+  it('is not undone by a sweep that classified its listing before it', async () => {
+    const e = await simulated()
+    await restored(e)
+    const { store } = e.engine.context
+    const write = store.write.bind(store)
+    // The write that follows the listing records the sweep's results.
+    const mend = wrapProvider(e, (real) => ({
+      async *list(...given) {
+        yield* real.list(...given)
+        mend()
+        store.write = async (body) => {
+          if (!String(body).includes('insertSweep')) return write(body)
+          store.write = write
+          await advance(store, 1000)
+          await adoptInstallation(e.engine.context, root, { reason: 'restored', original: 'stopped' })
+          return store.write(body)
+        }
+      },
+    }))
+    await runSweep(e.engine, root)
+    await drain(e.engine)
+    expect([(await status(e)).stops, await reasons(e)]).toEqual([[], [newer]])
+  })
+
+  it('holds the ready boxes of a pool, names them, and counts those from after the backup', async () => {
+    const e = await simulated()
+    await createFleet(e.engine.context, root, { name: 'ci', size: 1, ttlSeconds: 3600 })
+    await e.pass(3)
+    const [{ id, name }] = await rows(e, 'instances')
+    const box = await restored(e, { ...hour, fleet: 'ci' }, async ({ machine }) => e.cloud.leave(machine, 'work'))
+    expect(box.lease.instanceID).toBe(id)
+    expect(await previewOf(e.engine)).toContain(`holds the pool boxes ${name} for 24 hours`)
+    expect(await listHolds(e.engine.context, root)).toEqual([])
+    await adopt(e.engine)
+    await e.pass(23 * 60, 60)
+    expect([e.cloud.contents(box.machine), (await listFleets(e.engine.context, root))[0]]).toMatchObject([
+      ['work'],
+      { ready: 1, setAside: 1 },
+    ])
+    expect((await machines(e)).filter(({ kind }) => kind === 'orphan')).toMatchObject([{ owner: 'fleet:ci' }])
+    await e.pass(70, 5)
+    expect(e.exists(box.machine) ? e.cloud.contents(box.machine) : []).toEqual([])
+  })
+
+  it('names the orphans and the remains that it lets be deleted', async () => {
+    const e = await simulated({ cascade: 'keep' })
+    const [orphan, half] = [await e.box(), await e.box()]
+    await e.abandon(orphan.lease)
+    const refuse = { kind: 'retryLater', why: 'not now', afterSeconds: null }
+    wrapProvider(e, (real) => ({ remove: async (one, ...more) => (one.kind === 'machine' ? real.remove(one, ...more) : refuse) }))
+    await e.end(half.lease.id)
+    await e.pass(2)
+    await (
+      await backUp(e.store)
+    )()
+    const preview = await previewOf(e.engine)
+    expect(preview).toMatch(new RegExp(`Adoption deletes what remains of [^.]*${half.member}`))
+    expect(preview).toContain(`Sweeps then delete the orphans simulated/sim-a/${orphan.machine}`)
+  })
+})
