@@ -62,7 +62,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'hold', summary: 'Protect resources from deletion', direct: true, load: () => import('./hold.ts') },
     {
       name: 'discard',
-      summary: 'Delete a resource despite a keep label, flag or lost tag',
+      summary: 'Delete a resource despite a keep label, flag or lost tag, or after a restore',
       direct: true,
       load: () => import('./discard.ts'),
     },

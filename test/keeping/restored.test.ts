@@ -95,6 +95,9 @@ describe('a machine that is newer than the backup', () => {
     expect(review.items).toMatchObject([{ message: expect.stringContaining(`may still be in use (owner root, backstop at ${deadline})`) }])
     expect((await machines(e))[0].endedBy).toContain('its backstop at')
     expect((await answer(e, box.machine)).join()).toContain('be destroyed with its disk at')
+    expect((await getKeeping(e.engine.context, root, box.machine, never)).signs[0].text).toContain(
+      `in use (owner root, backstop at ${deadline})`,
+    )
     await e.pass(75, 5)
     expect([e.leftovers(), await reasons(e), await machines(e)]).toEqual([[], [], []])
   })
@@ -397,6 +400,29 @@ describe('adoption', () => {
     expect((await machines(e)).filter(({ kind }) => kind === 'orphan')).toMatchObject([{ owner: 'fleet:ci' }])
     await e.pass(70, 5)
     expect(e.exists(box.machine) ? e.cloud.contents(box.machine) : []).toEqual([])
+  })
+
+  it('holds a pool box that was still being created in the backup, and never leases it', async () => {
+    const e = await simulated()
+    let restore
+    const mend = wrapProvider(e, (real) => ({
+      async create(...given) {
+        restore ??= await backUp(e.store)
+        return real.create(...given)
+      },
+    }))
+    await createFleet(e.engine.context, root, { name: 'ci', size: 1, ttlSeconds: 3600 })
+    await e.pass(3)
+    mend()
+    const { lease, machine } = await e.box({ ...hour, fleet: 'ci' })
+    e.cloud.leave(machine, 'work')
+    await restore()
+    await adopt(e.engine)
+    await e.pass(23 * 60, 60)
+    expect(e.cloud.contents(machine)).toEqual(['work'])
+    await e.pass(70, 5)
+    expect((await e.box({ ...hour, fleet: 'ci' })).lease.instanceID).not.toBe(lease.instanceID)
+    expect(e.exists(machine)).toBe(false)
   })
 
   it('names the orphans and the remains that it lets be deleted', async () => {

@@ -33,7 +33,7 @@ export const unlistedBoxesText =
   'boxes that are newer than a backup or copy are not listed or counted; find them with "leasehold sweep --all-projects", then "leasehold findings"'
 
 export const unrecordedText = (count: number): string =>
-  `${counted(count, 'machine')} that this installation created, and this database has no record of; "leasehold findings" lists each as a contradiction`
+  `there is no record of ${counted(count, 'machine')} that this installation created; "leasehold findings" lists each as a contradiction`
 
 /** For the holder of a lease that the coordinator does not know. Nothing expires it, and `stop` cannot find it. */
 export const unknownLeaseText = (id: string): string =>

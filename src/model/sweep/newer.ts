@@ -4,6 +4,7 @@
  */
 import { iso } from '../../lib/iso-time.ts'
 import { isLaterThanRecorded } from '../keeping/backstop.ts'
+import type { ReadMember } from '../keeping/member.ts'
 import type { SweepPolicy } from './evidence.ts'
 import { leader, type Group } from './group.ts'
 import type { ObservedResource } from './observed-resource.ts'
@@ -22,13 +23,16 @@ export const hasBothProofs = ({ tags, fixedAttemptToken, resource }: ObservedRes
 export const isVerifiable = (group: Group, own: OwnIdentity): boolean =>
   !group.inconsistent && !group.shared && (group.owner ? [group.owner] : group.members).some((member) => hasBothProofs(member, own))
 
-const labelledMs = ({ labels }: ObservedResource, key: string): number | null => {
+/** A member as a listing or a read shows it. */
+type Shown = Pick<ObservedResource, 'resource' | 'backstopAt'> & Pick<ReadMember, 'labels'>
+
+const labelledMs = ({ labels }: Shown, key: string): number | null => {
   const seconds = labels?.[key] ?? ''
   return /^\d{1,10}$/.test(seconds) ? Number(seconds) * 1000 : null
 }
 
 /** The end of its lease's TTL. The label `expires_at` is no use here: it is the first idle deadline. Null for a pool's box. */
-const labelledEnd = (machine: ObservedResource): number | null => {
+const labelledEnd = (machine: Shown): number | null => {
   const [createdAt, ttl] = [labelledMs(machine, 'created_at'), labelledMs(machine, 'ttl_secs')]
   return createdAt === null || ttl === null ? null : createdAt + ttl
 }
@@ -54,31 +58,31 @@ export interface ShownBackstop {
 type BackstopPolicy = Pick<SweepPolicy, 'backstop'>
 
 /** Where the create set the backstop, by the machine's labels. Null for a pool's box, whose labels name no end. */
-const impliedDeadline = (machine: ObservedResource, { backstop }: BackstopPolicy): number | null => {
+const impliedDeadline = (machine: Shown, { backstop }: BackstopPolicy): number | null => {
   const end = labelledEnd(machine)
   return backstop === undefined || end === null ? null : end + backstop.afterTtlMs
 }
 
 /** Null if the machine has no backstop, or shows no deadline. */
-export const shownBackstop = (machine: ObservedResource | null, policy: BackstopPolicy): ShownBackstop | null => {
+export const shownBackstop = (machine: Shown | null, policy: BackstopPolicy): ShownBackstop | null => {
   if (machine === null || policy.backstop === undefined) return null
   const at = machine.backstopAt ?? impliedDeadline(machine, policy)
   return at === null ? null : { at, onlyStops: policy.backstop.onlyStops || machine.resource.facts?.['backstop'] === 'stops' }
 }
 
 /** Someone held, retained or extended the box, if its backstop is later than its labels imply. */
-export const wasPostponed = (machine: ObservedResource | null, policy: BackstopPolicy): boolean => {
+export const wasPostponed = (machine: Shown | null, policy: BackstopPolicy): boolean => {
   const implied = machine && impliedDeadline(machine, policy)
   return implied !== null && isLaterThanRecorded(machine?.backstopAt, implied)
 }
 
 /** In the form that costs use. */
-export const labelledOwner = ({ labels }: ObservedResource): string | null =>
+export const labelledOwner = ({ labels }: Shown): string | null =>
   labels?.['fleet'] === undefined ? (labels?.['owner'] ?? null) : `fleet:${labels['fleet']}`
 
 /** Such as `owner ann, backstop at 2026-06-01T12:00:00.000Z`. */
-export const ownerAndDeadline = (group: Group, policy: BackstopPolicy): string => {
-  const owner = `owner ${labelledOwner(leader(group)) ?? 'unknown'}`
+export const ownerAndDeadline = (group: { owner: Shown | null; members: readonly Shown[] }, policy: BackstopPolicy): string => {
+  const owner = `owner ${group.members.flatMap((member) => labelledOwner(member) ?? [])[0] ?? 'unknown'}`
   if (group.owner === null) return `${owner}, without a machine`
   const backstop = shownBackstop(group.owner, policy)
   if (backstop !== null) return `${owner}, backstop at ${iso(backstop.at)}`

@@ -7,6 +7,7 @@ import { remedies, signKey, signText, type Sign } from '../../../model/keeping/s
 import { waiverKeys, type OwnershipProblem } from '../../../model/removal/group-ownership.ts'
 import { identityKey, named } from '../../../model/removal/identity.ts'
 import { discardRefusal } from '../../../model/keeping/discard-refusal.ts'
+import { ownerAndDeadline } from '../../../model/sweep/newer.ts'
 import type { KeepingView, SignView } from '../../../model/wire/keeping.ts'
 import { discardOf, isNewerThanBackup, updateAttempt } from '../../../store/attempts.ts'
 import { listBackends, projectsSharing } from '../../../store/backends.ts'
@@ -24,6 +25,7 @@ import { findGroup } from '../../groups/subject.ts'
 import { isInUse, type Watched } from '../../groups/watched.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { event, leaseTarget } from '../../record.ts'
+import { backstopPolicyOf } from '../../sweep/load.ts'
 
 const refOf = (found: Named): { ref: string | undefined; attemptId: string | null } => {
   if (found.kind === 'owner') return { ref: found.ref, attemptId: found.attemptId ?? null }
@@ -113,6 +115,9 @@ const readSigns = async (
   const keys = [...covered.map(signKey), ...waiverKeys(waived)]
   // The answer may name a resource for the next discard.
   await context.store.write((tx) => recordKeptIds(tx, attempt, [...covered, ...firm, ...remaining]))
+  const machine = keeping.members.find(({ resource }) => resource.kind === group.provider.ownerKind) ?? null
+  const owner = ownerAndDeadline({ owner: machine, members: keeping.members }, backstopPolicyOf(group.provider))
+  const withOwner = (sign: Sign): Sign => (sign.code === 'newer-than-backup' ? { ...sign, detail: `${sign.detail} (${owner})` } : sign)
   const isOrphan = standing === 'orphan' && (group.removal === undefined || group.removal.row.state === 'gave-up')
   const mode = context.sweepSettings(group.provider.name).mode.value
   const view = {
@@ -122,11 +127,11 @@ const readSigns = async (
     signs: [
       ...firm.map((sign) => signView(sign, false)),
       ...conflicts.map((one) => problemView(one, manualRemedy(group, keeping), false)),
-      ...covered.map((sign) => signView(sign, true)),
+      ...covered.map((sign) => signView(withOwner(sign), true)),
       ...waived.map((one) => problemView(one, waive, true)),
     ],
     remaining: [
-      ...remaining.map((sign) => signView(sign, false)),
+      ...remaining.map((sign) => signView(withOwner(sign), false)),
       ...lost.filter((one) => !waived.includes(one)).map((one) => problemView(one, waive, false)),
     ],
     deletes,

@@ -58,8 +58,7 @@ export const readNotCounted = async (session: Session, context: EngineContext, a
 /** For lists of machines. */
 export const copyWarnings = async (context: EngineContext, actor: Actor): Promise<string[]> => {
   const text = await context.store.read((session) => readNotCounted(session, context, actor))
-  if (text === null) return []
-  return [text === unlistedBoxesText ? `this database may have been restored or copied: ${text}` : `not counted: ${text}`]
+  return text === null ? [] : [`this database may have been restored or copied: ${text}`]
 }
 
 const viewOf = async (session: Session, actor: Actor, place: Place): Promise<InstallationView> => {
