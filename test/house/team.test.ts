@@ -72,7 +72,7 @@ const goIntoProduction = async (home, env) => {
   for (const sweep of [commandOf(backup, 'sweep'), 'leasehold sweep']) expect(await admin(sweep)).toContain('cloud')
   cpSync(team, join(home, 'copy'), { recursive: true })
   await expect(admin('leasehold list', join(home, 'copy'))).rejects.toThrow('did not create its leasehold.db')
-  await admin(commandOf(backup, 'admin installation adopt'))
+  await admin(commandOf(backup, 'admin installation adopt --original-is-stopped'))
   await admin(commandOf(backup, 'findings'))
   await person('leasehold stop dev')
 
