@@ -202,10 +202,10 @@ describe('a machine that is newer than the backup', () => {
   it('is recorded by a later sweep, if the first cannot list it', async () => {
     const e = await simulated()
     await restored(e)
-    const mend = wrapProvider(e, () => ({ scope: async () => ({ kind: 'unknown', error: 'no answer' }) }))
+    const undo = wrapProvider(e, () => ({ scope: async () => ({ kind: 'unknown', error: 'no answer' }) }))
     expect((await adopt(e.engine)).warning).toContain('could not be listed: default/cloud (no answer)')
     expect((await status(e)).notCounted).toContain('not listed or counted')
-    mend()
+    undo()
     await e.sweep()
     expect([await reasons(e), (await status(e)).notCounted]).toEqual([[newer], null])
   })
@@ -265,6 +265,19 @@ describe('a group is not recorded', () => {
     await e.pass(70, 10)
     await e.sweep()
     expect([e.leftovers(), (await status(e)).notCounted]).toEqual([[], null])
+  })
+
+  it.each([false, true])('if it has a newer epoch than the adoption saw (listed by its preview: %s)', async (isListed) => {
+    const e = await simulated()
+    const setEpoch = (epoch) => e.store.write(({ db }) => db.updateTable('installation').set({ epoch }).execute())
+    await setEpoch(9)
+    await restored(e)
+    await setEpoch(1)
+    const undo = wrapProvider(e, () => (isListed ? {} : { scope: async () => ({ kind: 'unknown', error: 'no answer' }) }))
+    await adopt(e.engine)
+    undo()
+    await e.sweep()
+    expect(await reasons(e)).toEqual(isListed ? [newer] : ['contradiction.unknown-ref-of-ours', 'rewound'])
   })
 
   it('if it is a clone that has only the tags', async () => {
@@ -364,10 +377,10 @@ describe('adoption', () => {
     const { store } = e.engine.context
     const write = store.write.bind(store)
     // The write that follows the listing records the sweep's results.
-    const mend = wrapProvider(e, (real) => ({
+    const undo = wrapProvider(e, (real) => ({
       async *list(...given) {
         yield* real.list(...given)
-        mend()
+        undo()
         store.write = async (body) => {
           if (!String(body).includes('insertSweep')) return write(body)
           store.write = write
@@ -405,7 +418,7 @@ describe('adoption', () => {
   it('holds a pool box that was still being created in the backup, and never leases it', async () => {
     const e = await simulated()
     let restore
-    const mend = wrapProvider(e, (real) => ({
+    const undo = wrapProvider(e, (real) => ({
       async create(...given) {
         restore ??= await backUp(e.store)
         return real.create(...given)
@@ -413,7 +426,7 @@ describe('adoption', () => {
     }))
     await createFleet(e.engine.context, root, { name: 'ci', size: 1, ttlSeconds: 3600 })
     await e.pass(3)
-    mend()
+    undo()
     const { lease, machine } = await e.box({ ...hour, fleet: 'ci' })
     e.cloud.leave(machine, 'work')
     await restore()
