@@ -44,6 +44,8 @@ export interface FakeTask {
   old?: boolean
 }
 
+type ListedTask = Record<string, unknown> & { ID: string; ServiceID: string; Status: { State: string } }
+
 /** What happens at a call: the process dies before or after it, its answer is lost, or the Engine refuses. */
 export type Fault = 'die-before' | 'die-after' | 'lose-answer' | 'refuse'
 
@@ -70,6 +72,8 @@ export class FakeSwarm {
 
   /** By the service's name: its tasks, instead of one that runs for each replica. */
   readonly tasks = new Map<string, FakeTask[]>()
+  /** The tasks of deleted jobs, which Engine 20.10 neither stops nor removes. */
+  readonly leftTasks: ListedTask[] = []
   /** Called before each call that is answered: others change things in between. */
   between: ((call: string) => void) | null = null
 
@@ -105,7 +109,7 @@ export class FakeSwarm {
   /** Deletes an object without the controller, even if it is in use. */
   take(kind: Kind, name: string): void {
     const found = this.#find(kind, name)
-    if (found !== undefined) this.#objects.delete(`${kind}/${found.id}`)
+    if (found !== undefined) this.#delete(found)
   }
 
   objects(kind: Kind): { id: string; name: string; labels: Record<string, string>; version: number; spec: Stored['spec'] }[] {
@@ -144,7 +148,7 @@ export class FakeSwarm {
     const filters = JSON.parse(String(query?.['filters'] ?? '{}')) as { label?: string[]; name?: string[] }
     if (path === '/info') return { status: 200, body: { Swarm: this.#info() } }
     if (path === '/nodes') return { status: 200, body: [] }
-    if (path === '/tasks') return { status: 200, body: this.#tasks() }
+    if (path === '/tasks') return { status: 200, body: [...this.#tasks(), ...this.leftTasks] }
     if (kind === undefined) throw new EngineSaysNo(404, 'page not found')
     if (method === 'GET' && which === undefined) {
       const shown = [...this.#objects.values()]
@@ -164,7 +168,7 @@ export class FakeSwarm {
     throw new EngineSaysNo(404, 'page not found')
   }
 
-  #tasks(): unknown[] {
+  #tasks(): ListedTask[] {
     return [...this.#objects.values()]
       .filter((one) => one.kind === 'service')
       .flatMap((service) => {
@@ -177,7 +181,12 @@ export class FakeSwarm {
           ServiceID: service.id,
           NodeID: `node${node ?? (index % this.nodes) + 1}`,
           ...(mode?.Global === undefined && { Slot: (index % Math.max(1, replicas)) + 1 }),
-          Status: { State: state, Message: state, ...(error !== undefined && { Err: error }) },
+          Status: {
+            State: state,
+            Message: state,
+            ContainerStatus: { ContainerID: `box${index}${service.id}` },
+            ...(error !== undefined && { Err: error }),
+          },
           DesiredState: desiredState,
           Labels: {},
           Spec: old === true ? { ContainerSpec: { Image: 'old:old' } } : template,
@@ -334,7 +343,13 @@ export class FakeSwarm {
       )
     if (user && found.kind === 'network')
       throw new EngineSaysNo(400, rpc('FailedPrecondition', `network ${found.id} is in use by service ${user.id}`))
-    this.#objects.delete(`${found.kind}/${found.id}`)
+    this.#delete(found)
     return null
+  }
+
+  #delete({ kind, id, spec }: Stored): void {
+    const isJob = Object.keys(spec['Mode'] ?? {}).some((mode) => mode.endsWith('Job'))
+    if (isJob) this.leftTasks.push(...this.#tasks().filter((one) => one.ServiceID === id))
+    this.#objects.delete(`${kind}/${id}`)
   }
 }

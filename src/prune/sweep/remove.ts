@@ -5,7 +5,7 @@
  */
 import { errorText } from '../../lib/redact.ts'
 import { newestOf } from '../../model/prune/history.ts'
-import { drainOf, drainText, type Drain } from '../../model/prune/sweep/drain.ts'
+import { downNodesText, drainOf, drainText, type Drain } from '../../model/prune/sweep/drain.ts'
 import { known, unread } from '../../model/prune/sweep/facts.ts'
 import { removalOf } from '../../model/prune/sweep/removal-order.ts'
 import { nextStage, type ResidualRow, type StageInput } from '../../model/prune/sweep/removal-stage.ts'
@@ -124,7 +124,7 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
     if (drain.kind === 'on-down-nodes') {
       // An apply waits for this removal so that old and new never overlap, and it cannot be verified that these tasks have stopped.
       if (body.first && work.sweep.declared.applications.some((one) => one.application === removal.application && one.policy.pruneFirst))
-        return { state: 'draining', why: drainText(drain) }
+        return { state: 'draining', why: downNodesText(drain) }
       note(work, [drainText(drain)])
     }
     const stage = nextStage({ left: known(left), drain, kept: tried.kept, held: tried.held, volumes })

@@ -86,7 +86,17 @@ const optIns: Readonly<Record<PruneRule, string>> = {
   undeclared: 'syncPolicy.pruneResources',
 }
 
-export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, now: number): PruneItemView => {
+/** The first removals of a kind finish before others start, so that a mistake deletes little. */
+const canaryText = ({ rule }: Unit, canaries: Watch['canaries']): string => {
+  const first = canaries.filter((one) => one.rule === rule)
+  const texts = first.map(
+    ({ release, waitsForTasks }) =>
+      `in release ${release}, ${waitsForTasks ?? `run "leasehold swarm explain ${release}" for the next step`}`,
+  )
+  return ['the first removals of this kind have not finished yet', ...texts].join('; ')
+}
+
+export const watchedItem = (one: Watched, { waiting, canaries }: Watch, graceMs: number, now: number): PruneItemView => {
   const { unit, quarantine, blockedBy } = one
   const item = (why: string): PruneItemView => waitingItem(unit, one.finding, why)
   if (unit.mode === 'report') return { ...item(`report only: ${optIns[unit.rule]} is off`), stage: 'reported' }
@@ -101,7 +111,7 @@ export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, n
     const until = Math.max(eligibleAt(quarantine, graceMs), unit.settling.until)
     return { ...item(`in quarantine until ${iso(until)}, and ${unit.settling.why}`), stage: 'quarantine', nextAt: until }
   }
-  if (isEligible(quarantine, graceMs, now)) return item('the first removals of this kind have not finished yet')
+  if (isEligible(quarantine, graceMs, now)) return item(canaryText(unit, canaries))
   const nextAt = eligibleAt(quarantine, graceMs)
   return { ...item(`in quarantine until ${iso(nextAt)}`), stage: 'quarantine', nextAt }
 }

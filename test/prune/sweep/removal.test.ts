@@ -55,6 +55,48 @@ eachStore('a departed release', (open) => {
   })
 })
 
+describe('a dropped job, whose task the Engine keeps', slow, () => {
+  const app = { image: 'app:1' }
+  const stack = (services) => JSON.stringify({ services })
+
+  /** The job is the first removal, and the service `blog_old` is dropped after it. */
+  const dropped = async (state: string) => {
+    const files = {
+      'shop.releases.yaml': releaseFile({ shop: {}, blog: {} }),
+      'shop.yml': stack({ app, job: { ...app, deploy: { mode: 'replicated-job' } } }),
+      'blog.yml': stack({ app, old: app }),
+    }
+    const w = await pruneWorld({ files, apps: [{ name: 'shop', policy: { pruneResources: true } }] })
+    w.fake.tasks.set('shop_job', [{ state, desiredState: 'complete' }])
+    await w.pass()
+    w.repo.commit({ 'shop.yml': stack({ app }) })
+    await w.pass(4)
+    w.repo.commit({ 'blog.yml': stack({ app }) })
+    await w.pass(4)
+    expect(w.fake.leftTasks).toHaveLength(1)
+    return w
+  }
+
+  it('is removed once it has completed, and delays no later removal', async () => {
+    const w = await dropped('complete')
+    expect([w.wire.deleted, await w.stages()]).toEqual([['shop_job', 'blog_old'], []])
+  })
+
+  it('is waited for while it runs, and both removals name its task and a remedy', async () => {
+    const w = await dropped('running')
+    w.wire.nodes = [{ ...downNode, ID: 'node1', Status: { State: 'ready' } }]
+    await w.pass(2)
+    const [task] = w.fake.leftTasks
+    const remedy = [`task ${task.ID} is running on node far-away`, '"docker rm -f ']
+    const whys = [mentions(...remedy), mentions('first removals of this kind', 'release shop', ...remedy)]
+    expect((await w.sweep()).items.map(({ why }) => why)).toEqual(whys)
+    expect((await w.prune().service.explain('blog_old'))[0].why).toEqual(whys[1])
+    task.Status.State = 'failed'
+    await w.pass(3)
+    expect([w.wire.deleted, await w.stages()]).toEqual([['shop_job', 'blog_old'], []])
+  })
+})
+
 describe('a removal', slow, () => {
   it('is only reported until the controller opts in, and cancelled when it opts out', async () => {
     const w = await pruneWorld({ pruning: { prune: false } })

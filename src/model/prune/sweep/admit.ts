@@ -9,6 +9,7 @@ import {
   isAsShown,
   planId,
   planRemovals,
+  type Begun,
   type LimitPolicy,
   type PlanContext,
   type PlanEntry,
@@ -60,26 +61,39 @@ export interface Admitted {
   granted: Granted<Watched>[]
   wait: ApprovalWait
   begin: { one: Watched; plan: string; by: 'person' | 'limits' }[]
+  /** The unfinished removals that the canary counts, including those that begin now. */
+  canaries: { rule: PruneRule; release: string; waitsForTasks: string | null }[]
   /** The units that start only after approval. */
   waiting: { id: string; entries: readonly Watched[]; why: string; freesItself: boolean } | null
 }
 
-const canariesAfter = ({ past, graceMs, now }: AdmitInput): PlanContext['canaries'] =>
-  canariesOf(
-    past
-      .filter(({ body }) => !isRoutine(body.rule, body.members))
-      .map(({ state, openedAt, body }) => ({
-        ...kindOf(body.rule),
-        openedAt,
-        gone: state === 'gone' || body.retention !== undefined,
-        // An overdue canary that waits for an operator or an apply, not for a timer, does not block other removals.
-        stopped: state === 'withdrawn' || state === 'residual' || (body.until === null && now > openedAt + 2 * graceMs),
-        failed: body.failures > 0,
-      })),
-  )
+const begunOf = ({ state, openedAt, body }: PruneRemoval, { graceMs, now }: AdmitInput): Begun => ({
+  ...kindOf(body.rule),
+  openedAt,
+  gone: state === 'gone' || body.retention !== undefined,
+  // An overdue canary that waits for an operator or an apply, not for a timer, does not block other removals.
+  stopped: state === 'withdrawn' || state === 'residual' || (body.until === null && now > openedAt + 2 * graceMs),
+  failed: body.failures > 0,
+})
+
+const countedRemovals = ({ past }: AdmitInput): PruneRemoval[] => past.filter(({ body }) => !isRoutine(body.rule, body.members))
+
+const canariesAfter = (input: AdmitInput): PlanContext['canaries'] => canariesOf(countedRemovals(input).map((one) => begunOf(one, input)))
 
 const isCounted = ({ unit }: Watched): boolean => !isRoutine(unit.rule, unit.objects)
 const isReady = (one: Watched): boolean => one.unit.waitsFor === null
+
+const unfinishedCanaries = (begin: Admitted['begin'], input: AdmitInput): Admitted['canaries'] => {
+  const open = countedRemovals(input).filter((one) => {
+    const { gone, stopped, failed } = begunOf(one, input)
+    return !gone && !stopped && !failed
+  })
+  const beginning = begin.map(({ one }) => one).filter(isCounted)
+  return [
+    ...open.map(({ release, state, body }) => ({ rule: body.rule, release, waitsForTasks: state === 'draining' ? body.why : null })),
+    ...beginning.map(({ unit }) => ({ rule: unit.rule, release: unit.release, waitsForTasks: null })),
+  ]
+}
 
 /**
  * A single departed application counts as one against the share limit, unless it has too many releases or loses a volume.
@@ -177,6 +191,7 @@ export const admit = (input: AdmitInput): Admitted => {
   return {
     granted,
     begin,
+    canaries: unfinishedCanaries(begin, input),
     wait: joining.length === 0 ? wait : joinWait(wait, joining, limits),
     waiting: entries.length === 0 ? null : { id: planId(entries, input.hash), entries, why: [...whys].join('; '), freesItself },
   }

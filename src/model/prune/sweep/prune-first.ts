@@ -2,8 +2,9 @@
  * Decides what an apply with `pruneFirst` waits for, so that no dropped service still runs when the new ones start: the quarantine,
  * anything that blocks the removal, and the tasks. It speeds nothing up and skips no check.
  */
-import { drainText, type Drain } from './drain.ts'
+import { downNodesText, drainText, type Drain } from './drain.ts'
 import { nodeText, removeNodeAdvice, type FindingStage, type Read, type SwarmNode } from './facts.ts'
+import { hasEnded } from './wanted.ts'
 import type { LiveTask } from '../diff/observed.ts'
 
 /** A service that is verified as dropped. A deleted one counts while its removal still has tasks. */
@@ -64,7 +65,7 @@ export const pruneFirst = ({ dropped, tasks, nodes, drain }: PruneFirstInput): P
   if (!tasks.read) return { kind: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
   if (!nodes.read) return { kind: 'unknown', why: `the nodes could not be listed: ${nodes.why}` }
   const ids = new Set(dropped.value.map((one) => one.id))
-  const holding = new Set(tasks.value.filter((one) => ids.has(one.serviceId)).map((one) => one.nodeId))
+  const holding = new Set(tasks.value.filter((one) => ids.has(one.serviceId) && !hasEnded(one)).map((one) => one.nodeId))
   const down = nodes.value.filter((one) => one.state === 'down' && holding.has(one.id))
   if (down.length > 0) {
     const names = down.map(nodeText).join(', ')
@@ -81,7 +82,7 @@ export const pruneFirst = ({ dropped, tasks, nodes, drain }: PruneFirstInput): P
     case 'draining':
       return { kind: 'wait', for: 'tasks', until: drain.until, why: `undeclared services are still running: ${drainText(drain)}` }
     case 'on-down-nodes':
-      return { kind: 'refuse', why: drainText(drain) }
+      return { kind: 'refuse', why: downNodesText(drain) }
     case 'unknown':
       return { kind: 'unknown', why: drain.why }
   }

@@ -52,7 +52,12 @@ export const volumeVerdict = (facts: VolumeFacts): VolumeVerdict => {
     const { mounting, counted } = containers.value
     if (mounting.length > 0 && counted === 0)
       return { kind: 'report', why: `${mounting.join(', ')} mount ${name}, although the Engine reports no references to it` }
-    if (mounting.length > 0) return { kind: 'spared', code: 'in-use', why: `${mounting.join(', ')} mount ${name}` }
+    if (mounting.length > 0)
+      return {
+        kind: 'spared',
+        code: 'in-use',
+        why: `${mounting.join(', ')} mount ${name}; if they have stopped and are not needed, run "docker rm ${mounting.join(' ')}" on that node`,
+      }
     if (counted !== null && counted > 0)
       return { kind: 'report', why: `the Engine counts ${counted} containers that use ${name}, but lists none` }
   }

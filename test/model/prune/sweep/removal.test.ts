@@ -12,6 +12,7 @@ import {
   type RemovalInput,
 } from '../../../../src/model/prune/sweep/removal-order.ts'
 import { nextStage, type StageInput } from '../../../../src/model/prune/sweep/removal-stage.ts'
+import { mentions } from '../../../support/mentions.ts'
 
 const uid = 'a00000000001'
 const config = (name: string, labels: Record<string, string> = {}) => ({ id: `id-${name}`, name, labels })
@@ -121,16 +122,32 @@ describe('the tasks of deleted services', () => {
 
   it('drain during their grace period, and are still waited for after it', () => {
     const tasks = known([task('s1', 'n1'), task('s1', 'n2')])
-    expect(drainOf(drain({ tasks }))).toEqual({ kind: 'draining', tasks: 2, until: 60_000 + drainMarginMs, late: false })
+    expect(drainOf(drain({ tasks }))).toMatchObject({ kind: 'draining', tasks: { length: 2 }, until: 60_000 + drainMarginMs, late: false })
     expect(drainOf(drain({ tasks, now: 3_600_000 }))).toMatchObject({ kind: 'draining', late: true })
-    // A task that has ended or was never placed may still use a volume, or start later.
-    for (const state of ['shutdown', 'failed', 'pending'])
-      expect(drainOf(drain({ tasks: known([task('s1', state === 'pending' ? '' : 'n1', state)]) })).kind).toBe('draining')
+  })
+
+  it.each([
+    ['complete', 'complete', 'drained'],
+    ['failed', 'running', 'drained'],
+    ['shutdown', 'remove', 'drained'],
+    ['running', 'shutdown', 'draining'],
+    ['running', 'complete', 'draining'],
+    ['pending', 'remove', 'draining'],
+  ])('count by their reported state: %s, desired %s', (state, desiredState, kind) => {
+    expect(drainOf(drain({ tasks: known([{ ...task('s1', 'n1', state), desiredState }]) })).kind).toBe(kind)
+  })
+
+  it.each([
+    [{ ...task('s1', 'n1'), containerId: 'c0ffee' }, mentions('task s1-n1 is running on node host-n1', '"docker rm -f c0ffee"')],
+    [task('s1', 'n2'), mentions('host-n2, which is unknown', '"docker node rm n2"')],
+    [task('s1', '', 'pending'), mentions('task s1- is pending', 'restart Docker')],
+  ])('are named with a remedy: %#', (one, text) => {
+    expect(drainText(drainOf(drain({ tasks: known([one]), nodes: known([node('n1'), node('n2', 'unknown')]) })))).toEqual(text)
   })
 
   it('are reported as on down nodes only if all are there, and keep draining on a node that is merely unreachable', () => {
     const tasks = known([task('s1', 'n2')])
-    expect(drainOf(drain({ tasks }))).toMatchObject({ kind: 'on-down-nodes', tasks: 1, nodes: [{ id: 'n2' }] })
+    expect(drainOf(drain({ tasks }))).toMatchObject({ kind: 'on-down-nodes', tasks: [{ id: 's1-n2' }], nodes: [{ id: 'n2' }] })
     for (const state of ['unknown', 'disconnected', 'ready'] as const)
       expect(drainOf(drain({ tasks, nodes: known([node('n2', state)]) })).kind).toBe('draining')
     expect(drainOf(drain({ tasks, nodes: known([node('n1')]) })).kind).toBe('draining')
@@ -148,7 +165,7 @@ const members = whole.kind === 'members' ? whole.members : []
 const of = (...kinds: string[]): Member[] => members.filter((one) => kinds.includes(one.kind))
 const stage = (more: Partial<StageInput>) =>
   nextStage({ left: known(members), drain: { kind: 'drained' }, kept: [], held: [], volumes: 'off', ...more })
-const draining = { kind: 'draining' as const, tasks: 1, until: 70_000, late: false }
+const draining = { kind: 'draining' as const, tasks: [task('s1', 'n1')], until: 70_000, late: false }
 
 describe('the next stage of a removal', () => {
   it('deletes the services first, and waits for their tasks before anything else', () => {
@@ -190,7 +207,9 @@ describe('the next stage of a removal', () => {
   })
 
   it('continues with the rest if the only tasks left are on nodes that are down', () => {
-    expect(stage({ left: known(of('config')), drain: { kind: 'on-down-nodes', nodes: [node('n2', 'down')], tasks: 1 } })).toMatchObject({
+    expect(
+      stage({ left: known(of('config')), drain: { kind: 'on-down-nodes', nodes: [node('n2', 'down')], tasks: [task('s1', 'n2')] } }),
+    ).toMatchObject({
       what: 'config',
     })
   })
