@@ -169,6 +169,9 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'application.drift-ended': [{}],
   'application.degraded': [{ health: 'degraded', what: 'web_app: 1 of 3 tasks run' }],
   'application.healthy': [{}],
+  'application.service-moved': [
+    { service: 'pg_db', volume: 'pg_data', why: 'service pg_db started on node b, but volume pg_data was written on node a' },
+  ],
   'application.pruned': [
     { release: 'web', rule: 'departed', deleted: 'service web_app, network web_default', left: '', residual: false },
     { release: 'web', rule: 'departed', deleted: 'service web_app', left: 'network web_default (in use)', residual: true },

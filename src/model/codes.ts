@@ -305,6 +305,7 @@ export const eventCodes = {
   'application.drift-ended': entry<Record<never, never>>('info', () => 'Drift resolved'),
   'application.degraded': entry<{ health: string; what: string }>('warning', (p) => `Health ${p.health}: ${p.what}`),
   'application.healthy': entry<Record<never, never>>('info', () => 'Healthy again'),
+  'application.service-moved': entry<{ service: string; volume: string; why: string }>('warning', (p) => `Volume warning: ${p.why}`),
   'application.pruned': entry<{ release: string; rule: string; deleted: string; left: string; residual: boolean }>(
     'warning',
     (p) =>

@@ -37,7 +37,7 @@ export const labelsFor = (kind: SwarmKind, wanted: Labels, live: JsonMap): Label
 
 export const adoptionNotes = {
   secret: 'its content was not compared with git and stays as it is; pruning it needs a separate approval',
-  volume: 'where it already exists, it keeps its data, and pruning it needs a separate approval; the tasks that mount it restart',
+  volume: 'where it already exists, it keeps its data, and pruning it needs a separate approval',
 }
 
 /** A volume has no id. Its claim records this value instead if the volume may have existed before the adoption. */

@@ -10,6 +10,7 @@ import { withReusedVolumes } from '../volumes/reused.ts'
 import type { LoopContext } from './context.ts'
 import type { Entry } from './entry.ts'
 import type { Leader } from './leader.ts'
+import { recordAdoptedRuns, reportMoves } from './moves.ts'
 import { planApplication, type PlannedApplication } from './plan.ts'
 import { keepsItsReleases, noteRenames } from './renames.ts'
 import type { Rendered } from './render.ts'
@@ -65,6 +66,8 @@ export const plannerFor =
         },
       )
     const planned = await planWithVolumeNodes(plan, { store: loop.store, signal: entry.abort.signal, rendered }, place, snapshot)
+    await recordAdoptedRuns(loop.store, planned, snapshot)
+    await reportMoves(leader, application.name, planned)
     if (snapshot.records.kind === 'read')
       noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })
     checkRollout(entry, planned, snapshot, now, context.graceMs)

@@ -11,6 +11,8 @@ import { faultLine } from '../../model/prune/fault.ts'
 import { healthReason, worst } from '../../model/prune/health.ts'
 import { contested, type DeclaredRelease } from '../../model/prune/places.ts'
 import { volumeRefusals, type VolumeOwners } from '../../model/prune/swarm/allow.ts'
+import type { Refusal } from '../../model/prune/swarm/dropped.ts'
+import type { MoveWarning } from '../../model/prune/swarm/placement.ts'
 import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import { subnetRefusals } from '../../model/prune/swarm/subnets.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
@@ -18,23 +20,26 @@ import { withVersions } from '../../model/prune/swarm/versions.ts'
 import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
 import type { Signer } from '../records/keys.ts'
+import type { ReleaseRecords } from '../records/read.ts'
 import type { RenderedRelease } from '../render-releases.ts'
 import { deployedVolumes, droppedServices } from './deployed.ts'
 import type { Snapshot } from './snapshots.ts'
 import { applicationBehind } from './ownership.ts'
 import type { Rendered } from './render.ts'
 import type { PlanView, ReleasePlanView, ReleaseView } from './service.ts'
-import { checkWriters, type WriterScope } from './writers.ts'
+import { checkWriters, type WriterInput, type WriterReport, type WriterScope } from './writers.ts'
 
 export interface PlannedPart extends RenderedRelease {
   planned: PlannedRelease
   notes: Note[]
   /** Why the release must not be applied; empty if it may be. */
   refusals: string[]
-  /** For each refusal, the live service that causes it; null if it has another cause. */
+  /** The live services that cause the refusals, and null for each refusal that has another cause. */
   refusalCauses: (string | null)[]
   /** Why its apply must wait for a volume; empty if it need not. */
   waits: string[]
+  /** Its services that have moved away from their data. */
+  moves: MoveWarning[]
 }
 
 export interface PlannedApplication {
@@ -71,83 +76,113 @@ const unclaimedNote = (application: string, release: string): Note => ({
   text: `its current revision has no ownership labels; claim it with "leasehold swarm claim ${application} ${release}"`,
 })
 
+/** A release with its plan, before it is checked against the other releases. */
+type Draft = RenderedRelease & { planned: PlannedRelease }
+
+/** What the checks across releases found for one of them. */
+interface Conflicts {
+  /** Why it may not be deployed while another application declares it too. */
+  claimed: string[]
+  refusals: Refusal[]
+  writers: WriterReport
+}
+
+const draftsOf = (application: Application, rendered: Rendered, snapshot: Snapshot, around: PlanAround): Draft[] => {
+  const { clusterId, controllerId, signer, oldVolumes } = around
+  const records = snapshot.records.kind === 'read' ? snapshot.records.records : null
+  const input = { clusterId, controllerId, application: application.name, records, signer, oldVolumes }
+  return rendered.releases.map((one) => ({ ...one, planned: planFor(snapshot.observation, { ...input, objects: one.objects }) }))
+}
+
+/** The application's recorded releases that it no longer declares. */
+const orphanedOf = (
+  application: Application,
+  rendered: Rendered,
+  records: readonly ReleaseRecords[],
+  controllerId: string,
+): ReleaseRecords[] => {
+  const names = new Set(rendered.releases.map(({ entry }) => entry.name.toLowerCase()))
+  return records.filter((one) => applicationBehind(one, controllerId) === application.name && !names.has(one.release.toLowerCase()))
+}
+
+/** @returns the conflicts of each draft, in the same order */
+const conflictsOf = (
+  application: Application,
+  drafts: readonly Draft[],
+  snapshot: Snapshot,
+  around: PlanAround,
+  writerInput: WriterInput & Required<Pick<WriterInput, 'dropped'>>,
+): Conflicts[] => {
+  const { clusterId } = around
+  const own = drafts.map(({ entry }) => ({ clusterId, release: entry.name, application: application.name }))
+  const twice = contested([...around.others.filter((one) => one.application !== application.name), ...own])
+  const owners: VolumeOwners = { declared: around.rendered ?? [], deployed: () => deployedVolumes(snapshot) }
+  const portClashes = portRefusals({
+    writes: drafts.map(({ objects, planned }) => servicesToWrite(objects, planned.plan)),
+    swarm: snapshot.observation.objects,
+    dropped: writerInput.dropped,
+  })
+  const newNetworks = drafts.map(({ objects, planned }) => networksToCreate(objects, planned.plan))
+  return drafts.map(({ entry, objects, planned }, index) => {
+    const rivals = twice.find((each) => each.clusterId === clusterId && each.release.toLowerCase() === entry.name.toLowerCase())
+    const claimed =
+      rivals === undefined
+        ? []
+        : [`applications ${rivals.applications.join(' and ')} both declare release ${entry.name}, so neither deploys it`]
+    const subnets = subnetRefusals(newNetworks[index] ?? [], newNetworks.slice(0, index).flat())
+    const volumes = volumeRefusals(objects, application.allow, owners)
+    const writers = checkWriters(objects, planned.plan, writerInput)
+    const refusals = [...[...subnets, ...volumes].map((text) => ({ text })), ...(portClashes[index] ?? []), ...writers.refusals]
+    return { claimed, refusals, writers }
+  })
+}
+
+const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { observation }: Snapshot, signer: Signer): PlannedPart => {
+  const { entry, planned } = draft
+  const { claimed, writers } = conflicts
+  const refused = [...new Set([...planned.refusals, ...conflicts.refusals.map(({ text }) => text)])]
+  const oldRecords = observation.releases.swarmcliRecords(entry.name)
+  const warnings = [...oldControllerWarning(entry.name, oldRecords), ...draft.warnings.map(faultLine)]
+  const refusals = [...claimed, ...refused]
+  const notes: Note[] = [
+    ...claimed.map((text): Note => ({ code: 'claimed-twice', text })),
+    ...refused.map((text): Note => ({ code: 'refused', text })),
+    ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
+    ...(planned.unclaimed ? [unclaimedNote(application.name, entry.name)] : []),
+    ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
+    ...writers.warnings.map((text): Note => ({ code: 'warning', topic: 'volume', text })),
+    ...[...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
+  ]
+  const objects = withVersions(draft.objects, signer.digest, ({ kind, base }) =>
+    planned.versioned.some((each) => each.kind === kind && each.base === base),
+  )
+  const refusalCauses = refusals.flatMap(
+    (refusal): readonly (string | null)[] => conflicts.refusals.find(({ text }) => text === refusal)?.causedBy ?? [null],
+  )
+  return { ...draft, objects, notes, refusals, refusalCauses, waits: writers.waits, moves: writers.moves }
+}
+
 export const planApplication = (
   application: Application,
   rendered: Rendered,
   snapshot: Snapshot,
   around: PlanAround,
 ): PlannedApplication => {
-  const { clusterId, controllerId, signer } = around
-  const records = snapshot.records.kind === 'read' ? snapshot.records.records : null
-  const own = rendered.releases.map(({ entry }) => ({ clusterId, release: entry.name, application: application.name }))
-  const twice = contested([...around.others.filter((one) => one.application !== application.name), ...own])
-  const owners: VolumeOwners = { declared: around.rendered ?? [], deployed: () => deployedVolumes(snapshot) }
-  const plans = rendered.releases.map((one) => ({
-    one,
-    planned: planFor(snapshot.observation, {
-      clusterId,
-      controllerId,
-      application: application.name,
-      objects: one.objects,
-      records,
-      signer,
-      oldVolumes: around.oldVolumes,
-    }),
-  }))
-  const names = new Set(own.map((one) => one.release.toLowerCase()))
-  const orphaned = (records?.releases ?? []).filter(
-    (one) => applicationBehind(one, controllerId) === application.name && !names.has(one.release.toLowerCase()),
-  )
+  const { clusterId, controllerId, signer, locations } = around
+  const records = snapshot.records.kind === 'read' ? snapshot.records.records.releases : null
+  const drafts = draftsOf(application, rendered, snapshot, around)
+  const orphaned = orphanedOf(application, rendered, records ?? [], controllerId)
   const others = around.others.filter((one) => one.application !== application.name && one.clusterId === clusterId)
   const dropped = droppedServices(
     snapshot,
     application.syncPolicy,
-    plans.map(({ planned }) => planned.plan),
+    drafts.map(({ planned }) => planned.plan),
     orphaned.filter(({ release }) => !others.some((one) => one.release === release)),
   )
-  const portClashes = portRefusals({
-    writes: plans.map(({ one, planned }) => servicesToWrite(one.objects, planned.plan)),
-    swarm: snapshot.observation.objects,
-    dropped,
-  })
   const writerScope = { controllerId, own: rendered.releases.map((one) => one.objects), others }
-  const writerInput = {
-    ...writerScope,
-    observation: snapshot.observation,
-    records: records?.releases ?? [],
-    dropped,
-    locations: around.locations,
-  }
-  const newNetworks = plans.map(({ one, planned }) => networksToCreate(one.objects, planned.plan))
-  const parts = plans.map(({ one, planned }, index): PlannedPart => {
-    const rivals = twice.find((each) => each.clusterId === clusterId && each.release.toLowerCase() === one.entry.name.toLowerCase())
-    const claimed =
-      rivals === undefined
-        ? []
-        : [`applications ${rivals.applications.join(' and ')} both declare release ${one.entry.name}, so neither deploys it`]
-    const overlaps = subnetRefusals(newNetworks[index] ?? [], newNetworks.slice(0, index).flat())
-    const volumes = volumeRefusals(one.objects, application.allow, owners)
-    const writers = checkWriters(one.objects, planned.plan, writerInput)
-    const conflicts = [...(portClashes[index] ?? []), ...writers.refusals]
-    const refused = [...new Set([...planned.refusals, ...overlaps, ...volumes, ...conflicts.map(({ text }) => text)])]
-    const oldRecords = snapshot.observation.releases.swarmcliRecords(one.entry.name)
-    const warnings = [...oldControllerWarning(one.entry.name, oldRecords), ...one.warnings.map(faultLine)]
-    const refusals = [...claimed, ...refused]
-    const notes: Note[] = [
-      ...claimed.map((text): Note => ({ code: 'claimed-twice', text })),
-      ...refused.map((text): Note => ({ code: 'refused', text })),
-      ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
-      ...(planned.unclaimed ? [unclaimedNote(application.name, one.entry.name)] : []),
-      ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
-      ...writers.warnings.map((text): Note => ({ code: 'warning', topic: 'volume', text })),
-      ...[...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
-    ]
-    const objects = withVersions(one.objects, signer.digest, ({ kind, base }) =>
-      planned.versioned.some((each) => each.kind === kind && each.base === base),
-    )
-    const refusalCauses = refusals.map((refusal) => conflicts.find(({ text }) => text === refusal)?.causedBy ?? null)
-    return { ...one, objects, planned, notes, refusals, refusalCauses, waits: writers.waits }
-  })
+  const writerInput = { ...writerScope, observation: snapshot.observation, records: records ?? [], dropped, locations }
+  const conflicts = conflictsOf(application, drafts, snapshot, around, writerInput)
+  const parts = drafts.map((draft, index) => partOf(application, draft, conflicts[index] as Conflicts, snapshot, signer))
   const planned = parts.map((one) => one.planned)
   return {
     clusterId,

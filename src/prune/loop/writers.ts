@@ -6,14 +6,29 @@ import { newestOf } from '../../model/prune/history.ts'
 import { readManifest } from '../../model/prune/manifest.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import type { DroppedServices, Refusal } from '../../model/prune/swarm/dropped.ts'
+import { moveWarnings, placementProblems, type MoveWarning } from '../../model/prune/swarm/placement.ts'
 import { servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import { sharingOf } from '../../model/prune/swarm/sharing.ts'
 import { uidLabel } from '../../model/prune/swarm/stamp.ts'
-import { placementProblems, type Succession, type VolumeLocations } from '../../model/prune/swarm/successors.ts'
+import { takeoversBy, type Succession, type VolumeLocations } from '../../model/prune/swarm/successors.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
-import { writableMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
-import { overlapReport, startFirstWarnings, stoppingText, type OverlapFacts } from '../../model/prune/swarm/writer-text.ts'
-import { newlyWritten, overlapsOf, startsTasks, stoppingWriters, type Standing } from '../../model/prune/swarm/writers.ts'
+import { reusableMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
+import {
+  anonymousVolumeWarnings,
+  overlapReport,
+  startFirstWarnings,
+  stoppingText,
+  type DeclaredOverlap,
+} from '../../model/prune/swarm/writer-text.ts'
+import {
+  newlyWritten,
+  overlapsOf,
+  startsTasks,
+  stoppingWriters,
+  type ServiceWrite,
+  type Standing,
+  type SwarmServices,
+} from '../../model/prune/swarm/writers.ts'
 import { unread } from '../../model/prune/sweep/facts.ts'
 import { lastRunsOn } from '../../store/prune/last-runs.ts'
 import { placesOn } from '../../store/prune/volumes.ts'
@@ -25,7 +40,6 @@ import { applicationBehind } from './ownership.ts'
 import type { Rendered } from './render.ts'
 import type { Snapshot } from './snapshots.ts'
 import type { SwarmPlace } from './swarm-place.ts'
-import { writesToVolumes } from './volume-locks.ts'
 
 /** What git declares for one Swarm, as one application sees it. */
 export interface WriterScope {
@@ -35,7 +49,7 @@ export interface WriterScope {
   others: readonly DeclaredRelease[]
 }
 
-interface WriterInput extends WriterScope {
+export interface WriterInput extends WriterScope {
   observation: Observation
   records: readonly ReleaseRecords[]
   /** Both are missing just before an apply, when `pruneFirst` and the placement check have had their turn. */
@@ -43,12 +57,14 @@ interface WriterInput extends WriterScope {
   locations?: VolumeLocations | undefined
 }
 
-interface WriterReport {
+export interface WriterReport {
   /** Placement problems come first, because they must be fixed whichever remedy ends an overlap. */
   refusals: Refusal[]
   /** The apply starts by itself once these have ended. */
   waits: string[]
   warnings: string[]
+  /** Their texts are among the warnings. */
+  moves: MoveWarning[]
 }
 
 const declaredSpec = (releases: readonly ReleaseObjects[], service: string): JsonMap | undefined =>
@@ -66,7 +82,7 @@ const standingOf = ({ Spec }: LiveObject, { controllerId, own, others, records, 
   return application !== undefined && isDeployed ? { kind: 'foreign', application } : { kind: 'dropped' }
 }
 
-const declarationsOf = (records: ReleaseRecords | undefined, service: string, other: string): ReturnType<OverlapFacts['declaredWith']> => {
+const declarationsOf = (records: ReleaseRecords | undefined, service: string, other: string): DeclaredOverlap['declared'] => {
   const revisions = (records?.revisions ?? []).map(({ body }) => body.claims.flatMap((one) => (one.kind === 'service' ? [one.name] : [])))
   const withOther = revisions.filter((names) => names.includes(other))
   if (withOther.length === 0) return 'unknown'
@@ -76,7 +92,7 @@ const declarationsOf = (records: ReleaseRecords | undefined, service: string, ot
 const successionOf = (
   locations: VolumeLocations,
   records: ReleaseRecords | undefined,
-  services: readonly LiveObject[],
+  { services, tasks }: SwarmServices,
   input: WriterInput,
 ): Succession => {
   const current = records?.revisions.findLast((one) => one.state === 'committed')
@@ -93,7 +109,10 @@ const successionOf = (
       const declared = declaredSpec(input.own, name)
       return declared !== undefined && !startsTasks(declared)
     },
-    wereDeclaredTogether: (service, other) => declarationsOf(records, service, other) === 'together',
+    tasksOf(name) {
+      const live = services.find(({ Spec }) => nameIn(Spec) === name)
+      return tasks.filter(({ serviceId }) => serviceId === live?.ID)
+    },
   }
 }
 
@@ -107,35 +126,51 @@ const waitsOf = (service: JsonMap, services: readonly LiveObject[], { observatio
   ]
 }
 
+interface DeclaredService extends ServiceWrite {
+  service: JsonMap
+}
+
+const checkPlacement = (declared: readonly DeclaredService[], succession: Succession): Omit<WriterReport, 'waits'> => {
+  const moves = declared.flatMap(({ service }) => moveWarnings(service, succession))
+  const takeovers = declared.flatMap((one) => takeoversBy(one.service, one, succession))
+  const problems = placementProblems(takeovers, succession)
+  const warnings = problems.filter(({ severity }) => severity === 'warning')
+  const refusals = problems.filter(({ severity }) => severity === 'refusal')
+  return { moves, refusals: refusals.map(({ text }) => ({ text })), warnings: [...moves, ...warnings].map(({ text }) => text) }
+}
+
 export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: WriterInput): WriterReport => {
   const { observation, locations, dropped = new Map() } = input
   const { services } = observation.objects
-  const report: WriterReport = { refusals: [], waits: [], warnings: [] }
-  const writers = (objects.services as unknown as JsonMap[]).filter(writesToVolumes)
+  const report: WriterReport = { refusals: [], waits: [], warnings: [], moves: [] }
   // A plan without a list of the services writes none.
-  if (!services.ok || writers.length === 0) return report
+  if (!services.ok) return report
+  const restarting = plan.entries.filter(({ restarts }) => restarts)
+  const anonymous = restarting
+    .flatMap(({ id }) => services.list.find(({ ID }) => ID === id) ?? [])
+    .flatMap(({ Spec }) => anonymousVolumeWarnings(Spec))
+  const users = (objects.services as unknown as JsonMap[]).filter((service) => reusableMountsOf(service).length > 0)
+  if (users.length === 0) return { ...report, warnings: anonymous }
+
+  const written = servicesToWrite(objects, plan).map(({ Name }) => Name)
+  const declared = users.map((service): DeclaredService => {
+    const name = nameIn(service)
+    return { service, isWritten: written.includes(name), restarts: restarting.some((one) => one.name === name) }
+  })
   const swarm = { services: services.list, tasks: observation.tasks.ok ? observation.tasks.list : [] }
   const records = input.records.find(({ release }) => release === objects.release)
-  const succession = locations && successionOf(locations, records, services.list, input)
-  const written = servicesToWrite(objects, plan).map(({ Name }) => Name)
-  for (const service of writers) {
-    const name = nameIn(service)
-    const isWritten = written.includes(name)
-    for (const { severity, text } of succession ? placementProblems(service, isWritten, succession) : []) {
-      if (severity === 'refusal') report.refusals.push({ text })
-      else report.warnings.push(text)
-    }
-    const overlaps = overlapsOf(service, swarm, (live) => standingOf(live, input))
-    const { refusals, warnings } = overlapReport(service, overlaps, {
-      isWritten,
-      dropped,
-      declaredWith: (other) => declarationsOf(records, name, other),
-    })
-    report.refusals.push(...refusals)
-    report.warnings.push(...warnings, ...startFirstWarnings(service))
-    if (isWritten) report.waits.push(...waitsOf(service, services.list, input))
+  const placement = locations ? checkPlacement(declared, successionOf(locations, records, swarm, input)) : report
+  const overlaps = declared.flatMap((one) => {
+    const found = overlapsOf(one.service, one, swarm, (live) => standingOf(live, input))
+    return found.map((overlap) => ({ ...overlap, ...one, declared: declarationsOf(records, nameIn(one.service), overlap.other) }))
+  })
+  const overlap = overlapReport(overlaps, dropped)
+  return {
+    refusals: [...placement.refusals, ...overlap.refusals],
+    waits: declared.flatMap(({ service, isWritten }) => (isWritten ? waitsOf(service, services.list, input) : [])),
+    warnings: [...placement.warnings, ...overlap.warnings, ...users.flatMap(startFirstWarnings), ...anonymous],
+    moves: placement.moves,
   }
-  return report
 }
 
 /** Plans with the recorded locations of the application's volumes. The nodes are listed only if the plan depends on them. */
@@ -146,7 +181,7 @@ export const planWithVolumeNodes = async <Plan>(
   { records }: Snapshot,
 ): Promise<Plan> => {
   const declared = rendered.releases.flatMap(({ objects }) => objects.services as unknown as JsonMap[])
-  const volumes = declared.flatMap(writableMountsOf).map(({ name }) => name)
+  const volumes = declared.flatMap(reusableMountsOf).map(({ name }) => name)
   if (volumes.length === 0) return plan()
   const lastRuns = await store.read((session) => lastRunsOn(session, clusterId, volumes))
   const now = await store.now()

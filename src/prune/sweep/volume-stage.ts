@@ -2,15 +2,17 @@
 import { inner, textIn } from '../../engine/receipt/record-fields.ts'
 import type { RemovalId } from '../../model/ids.ts'
 import { labelOf, type LiveObject } from '../../model/prune/diff/observed.ts'
+import { moveOf } from '../../model/prune/swarm/last-runs.ts'
 import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { dataOf, retentionText, volumeGraceOf } from '../../model/prune/sweep/retention.ts'
 import { volumeNodesOf } from '../../model/prune/sweep/volume-nodes.ts'
 import { referencesTo } from '../../model/prune/sweep/wanted.ts'
 import { auditOfRemoval, bodyOf } from '../../store/audit.ts'
-import { deleteLastRuns } from '../../store/prune/last-runs.ts'
+import { deleteLastRuns, lastRunsOn } from '../../store/prune/last-runs.ts'
 import { retainingPruneRemovals } from '../../store/prune/removals.ts'
 import { placesOn } from '../../store/prune/volumes.ts'
 import { jobLabel } from '../volumes/job-spec.ts'
+import { nodesOn } from '../volumes/nodes.ts'
 import { recordPlaces } from '../volumes/places.ts'
 import { purgeVolumes, type Purged } from '../volumes/purge.ts'
 import type { VolumeJournal } from '../volumes/visit.ts'
@@ -21,6 +23,18 @@ import { applicationsWanting, type Users } from './object-facts.ts'
 import { removalTerms, requireWorked } from './signs.ts'
 import { checkWaitingVolumes, volumeOwnerOf, withoutRemoteVolumes } from './volume-check.ts'
 import { leaveVolumes, takeoversOf } from './volumes-left.ts'
+
+/** The nodes that the writers of these volumes have moved away from. */
+const originsOf = async ({ sweep, context, removal }: Pick<Work, 'sweep' | 'context' | 'removal'>, volumes: readonly string[]) => {
+  if (volumes.length === 0) return []
+  const runs = await sweep.loop.store.read((session) => lastRunsOn(session, sweep.clusterId, volumes))
+  const now = await context.now()
+  const origins = runs.flatMap((run) => (moveOf(run, now)?.origin ?? []).map((nodeId) => ({ volume: run.volume, nodeId })))
+  if (origins.length === 0) return []
+  const nodes = await nodesOn(context)
+  const hostnames = new Map(nodes.read ? nodes.value.map((one) => [one.id, one.hostname]) : [])
+  return origins.map((one) => ({ ...one, uid: removal.body.uid, hostname: hostnames.get(one.nodeId) ?? null }))
+}
 
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
@@ -38,7 +52,8 @@ export const noteVolumeNodes = async ({ sweep, context, removal, records }: Work
   const earlier = await store.read((session) => retainingPruneRemovals(session, sweep, [release], 0))
   body.volumeNodes = volumeNodesOf(
     withoutRemoteVolumes(places, records).filter(({ volume }) => names.includes(volume)),
-    tasks.list,
+    { services: services.ok ? services.list : [], tasks: tasks.list },
+    isSingleNode ? [] : await originsOf({ sweep, context, removal }, names),
     earlier.find((one) => one.id !== removal.id && one.body.uid === body.uid)?.body.volumeNodes,
   )
 }

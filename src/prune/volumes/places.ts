@@ -1,6 +1,9 @@
 /** Records which nodes have a release's data, whether or not volumes are pruned, because a Swarm forgets a node once it is removed. */
+import { labelOf, type LiveObject } from '../../model/prune/diff/observed.ts'
 import { lastRunChanges } from '../../model/prune/swarm/last-runs.ts'
+import { uidLabel } from '../../model/prune/swarm/stamp.ts'
 import { writableMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
+import type { SwarmServices } from '../../model/prune/swarm/writers.ts'
 import { placesIn, type VolumePlace } from '../../model/prune/sweep/node-volumes.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
@@ -20,12 +23,8 @@ const keyOf = ({ uid, nodeId, volume }: VolumePlace): string => `${uid} ${nodeId
 /**
  * Writes, and asks the Swarm for hostnames, only if a location is new. Any process may do this, since a location only widens the search.
  */
-const recordNewPlaces = async (
-  store: Store,
-  { swarm, clusterId, signal }: SwarmAccess,
-  tasks: Parameters<typeof placesIn>[0],
-): Promise<void> => {
-  const fresh = new Map(placesIn(tasks).map((one) => [keyOf(one), one]))
+const recordNewPlaces = async (store: Store, { swarm, clusterId, signal }: SwarmAccess, live: SwarmServices): Promise<void> => {
+  const fresh = new Map(placesIn(live).map((one) => [keyOf(one), one]))
   if (fresh.size === 0) return
   const uids = [...fresh.values()].map((one) => one.uid)
   for (const one of await store.read((session) => placesOn(session, clusterId, uids))) fresh.delete(keyOf(one))
@@ -37,21 +36,31 @@ const recordNewPlaces = async (
   await store.write((tx) => addPlaces(tx, clusterId, places))
 }
 
-/** Records every node that has a volume, and where each of its writers runs now. Writes only what has changed. */
-export const recordPlaces = async (store: Store, access: SwarmAccess, { services, tasks }: Users): Promise<void> => {
-  if (!tasks.ok) return
-  await recordNewPlaces(store, access, tasks.list)
-  if (!services.ok) return
-  const { clusterId } = access
-  const volumes = services.list.flatMap(({ Spec }) => writableMountsOf(Spec)).map(({ name }) => name)
+/** Records where each of the tracked services writes to its volumes, and whether it has moved. Writes only what has changed. */
+export const recordLastRuns = async (
+  store: Store,
+  clusterId: string,
+  tracked: readonly LiveObject[],
+  live: SwarmServices,
+): Promise<void> => {
+  const volumes = tracked.flatMap(({ Spec }) => writableMountsOf(Spec)).map(({ name }) => name)
   if (volumes.length === 0) return
   const recorded = await store.read((session) => lastRunsOn(session, clusterId, volumes))
-  const { changed, superseded } = lastRunChanges(recorded, { services: services.list, tasks: tasks.list })
+  const { changed, superseded } = lastRunChanges(recorded, tracked, live, await store.now())
   if (changed.length === 0) return
   // Sorted, so that two writers cannot deadlock.
-  const runs = changed.toSorted((a, b) => a.service.localeCompare(b.service))
+  const sorted = changed.toSorted((a, b) => a.run.service.localeCompare(b.run.service))
   await store.write(async (tx) => {
-    for (const run of runs) await saveLastRun(tx, clusterId, { since: tx.now, ...run })
+    for (const { run, replaces } of sorted) await saveLastRun(tx, clusterId, run, replaces)
     for (const run of superseded) await deleteLastRuns(tx, clusterId, run)
   })
+}
+
+/** Records every node that has a volume, and where each of its managed writers runs now. */
+export const recordPlaces = async (store: Store, access: SwarmAccess, { services, tasks }: Users): Promise<void> => {
+  if (!tasks.ok) return
+  const live = { services: services.ok ? services.list : [], tasks: tasks.list }
+  await recordNewPlaces(store, access, live)
+  const managed = live.services.filter(({ Spec }) => labelOf(Spec, uidLabel) !== null)
+  await recordLastRuns(store, access.clusterId, managed, live)
 }

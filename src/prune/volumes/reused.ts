@@ -2,8 +2,9 @@
 import type { Note } from '../../model/prune/application.ts'
 import type { PlanEntry } from '../../model/prune/diff/plan.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
+import { moveReportMs } from '../../model/prune/swarm/last-runs.ts'
 import { volumeMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
-import { strayTaskReportMs, strayTaskTexts, volumeNodeTexts } from '../../model/prune/sweep/volume-nodes.ts'
+import { volumeNodeTexts } from '../../model/prune/sweep/volume-nodes.ts'
 import { recentPruneRemovals, retainingPruneRemovals } from '../../store/prune/removals.ts'
 import type { LoopContext } from '../loop/context.ts'
 import { deployedVolumes } from '../loop/deployed.ts'
@@ -13,23 +14,24 @@ import type { Snapshot } from '../loop/snapshots.ts'
 const withOwnVolumes = async (
   { store, controllerId }: LoopContext,
   planned: PlannedApplication,
-  { records, observation: { tasks } }: Snapshot,
+  { records }: Snapshot,
   now: number,
 ): Promise<PlannedApplication> => {
   const releases = planned.parts.flatMap(({ objects }) => (objects.volumes.length > 0 ? [objects.release] : []))
   if (releases.length === 0 || records.kind !== 'read') return planned
   const place = { controllerId, clusterId: planned.clusterId }
-  const removals = await store.read((session) => retainingPruneRemovals(session, place, releases, now - strayTaskReportMs))
+  const removals = await store.read((session) => retainingPruneRemovals(session, place, releases, now - moveReportMs))
   const parts = planned.parts.map((part) => {
     const body = removals.find((one) => one.body.uid === part.planned.uid)?.body
     if (body === undefined) return part
+    const isBack = records.records.releases.some(({ uid, head }) => uid === body.uid && head?.state.state === 'active')
+    if (isBack) return part
     const names = body.volumeNames.filter((name) => part.objects.volumes.some(({ Name }) => Name === name))
     const mounts = (part.objects.services as unknown as JsonMap[]).flatMap(volumeMountsOf)
     const local = names.filter((name) => !mounts.some((one) => one.name === name && one.isRemote))
     const nodes = (body.volumeNodes ?? []).filter(({ volume }) => local.includes(volume))
-    const isBack = records.records.releases.some(({ uid, head }) => uid === body.uid && head?.state.state === 'active')
     const reused = names.map((name) => `volume ${name} is reused with its data from before the prune, unless it has been deleted since`)
-    const texts = isBack ? strayTaskTexts(nodes, tasks.ok ? tasks.list : []) : [...reused, ...volumeNodeTexts(nodes)]
+    const texts = [...reused, ...volumeNodeTexts(nodes)]
     return { ...part, notes: [...texts.map((text): Note => ({ code: 'warning', topic: 'volume', text })), ...part.notes] }
   })
   return { ...planned, parts }

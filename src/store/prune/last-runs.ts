@@ -15,13 +15,22 @@ export const lastRunsOn = async (session: Session, clusterId: string, volumes: r
   return rows.map(({ body }) => JSON.parse(body) as LastRun)
 }
 
-export const saveLastRun = async (tx: Tx, clusterId: string, run: LastRun): Promise<void> => {
+/**
+ * Saves the run unless its row has changed since it was read.
+ * @returns whether it was saved
+ */
+export const saveLastRun = async (tx: Tx, clusterId: string, run: LastRun, replaces: LastRun | undefined): Promise<boolean> => {
   const body = JSON.stringify(run)
-  await tx.db
+  const expected = JSON.stringify(replaces ?? null)
+  const saved = await tx.db
     .insertInto('volume_writers')
     .values({ cluster_id: clusterId, volume: run.volume, service: run.service, body })
-    .onConflict((conflict) => conflict.columns(['cluster_id', 'volume', 'service']).doUpdateSet({ body }))
+    .onConflict((conflict) =>
+      conflict.columns(['cluster_id', 'volume', 'service']).doUpdateSet({ body }).where('volume_writers.body', '=', expected),
+    )
+    .returning('service')
     .execute()
+  return saved.length > 0
 }
 
 /** Deletes the last run of one service on the volume, or of all services if none is given. */

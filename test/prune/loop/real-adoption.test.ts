@@ -52,7 +52,11 @@ serviceOr(
       writeFileSync(join(w.scratch.folder, 'file.txt'), 'of git')
       await docker(`stack deploy --resolve-image never -c ${join(w.scratch.folder, 'hand.yml')} hand`)
       await w.running(2)
-      const ids = async () => [await docker('service inspect -f {{.ID}} hand_app hand_db'), await w.container()]
+      const ids = async () => [
+        await docker('service inspect -f {{.ID}} hand_app hand_db'),
+        await w.container(),
+        await docker('ps -qf volume=hand_data'),
+      ]
       const before = await ids()
 
       w.declare({ name: 'hand' })

@@ -22,6 +22,16 @@ describe('the anonymous volumes of a service', { timeout: 120_000 }, () => {
   })
 
   it.each([
+    ['a new image', { ...db, image: 'db:2' }, true],
+    ['another replica', { ...db, deploy: { replicas: 2 } }, false],
+  ])('are named by a plan only if it restarts that service: %s', async (_, changed, named) => {
+    const w = await pruneWorld({ files: stack({ db }) })
+    w.repo.commit(stack({ db: changed }))
+    const [{ plan }] = await w.prune().service.plan('shop')
+    expect([plan.changes, plan.text.includes(warning)]).toEqual([true, named])
+  })
+
+  it.each([
     ['dropped', { app }, true],
     ['still declared', { db }, false],
   ])('are named only if that service is to be deleted: %s', async (_, left, named) => {

@@ -1,7 +1,12 @@
 /** Follows the printed remedies literally, on a real Swarm of two nodes. The controller's clock is simulated. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
 import { namesOn, realWorld } from '../../support/prune-real.ts'
+import { toldOf } from '../../support/prune-world.ts'
+import { engineAvailable } from '../../support/services/engines.ts'
 import { loadPostgres } from '../../support/services/postgres-image.ts'
 import { postgresPrograms } from '../../support/services/postgres.ts'
 import { serviceOr } from '../../support/services/skip.ts'
@@ -100,6 +105,58 @@ serviceOr(
     await expectRows(w)
   })
 
+  it('bring back the rows of an adopted database that a new image has moved', long, async () => {
+    const w = await realWorld(swarm, image, 'hand')
+    onTestFinished(() => w.close(), 120_000)
+    const busy = w.service({ deploy: { replicas: 2, placement: { constraints: ['node.role == worker'] } } })
+    const stack = (more = {}) => ({
+      version: '3.9',
+      services: { db: { ...postgres, volumes: ['data:/data'], ...more }, busy },
+      volumes: { data: {} },
+    })
+    const containerOn = async (node: number) => (await swarm.node(node).docker(['ps', '-qf', 'volume=hand_data'])).trim()
+    const on = (node: number) => ({
+      ...w,
+      exec: async (_key: string, ...command: string[]) =>
+        (await swarm.node(node).docker(['exec', await containerOn(node), ...command])).trim(),
+    })
+    const plan = async () => (await w.prune().service.plan('hand'))[0].plan
+    const warnings = async () => (await w.prune().service.application('hand')).releases[0].notes.map(({ text }) => text)
+    const releases = { 'hand.releases.yaml': JSON.stringify({ releases: [{ name: 'hand', compose: ['hand.yml'], adopt: true }] }) }
+    const commit = (compose: object) => w.repo.commit({ ...w.filesOf('hand', compose), ...releases })
+
+    writeFileSync(join(w.scratch.folder, 'hand.yml'), JSON.stringify(stack()))
+    await swarm.docker(['node', 'update', '--availability', 'pause', swarm.node(1).hostname])
+    await swarm.docker(['stack', 'deploy', '--resolve-image', 'never', '-c', join(w.scratch.folder, 'hand.yml'), 'hand'])
+    await w.running(3)
+    await swarm.docker(['node', 'update', '--availability', 'active', swarm.node(1).hostname])
+    await fill(on(2))
+    const container = await containerOn(2)
+
+    commit(stack())
+    w.declare({ name: 'hand' })
+    await w.pass()
+    const adoption = await plan()
+    expect(adoption.text).not.toMatch(/restart|warning/)
+    await w.prune().service.apply('hand', { actor: root, approve: adoption.hash })
+    await w.pass(2)
+    expect(await w.prune().service.application('hand')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
+    expect([await containerOn(2), await sql(on(2), 'db', 'select count(*) from orders')]).toEqual([container, '100'])
+    expect(await w.tasks()).toEqual(['running', 'running', 'running'])
+
+    const next = { image: 'test-postgres:2' }
+    for (const node of [1, 2]) await swarm.node(node).docker(['tag', postgres.image, next.image])
+    commit(stack(next))
+    expect((await plan()).text).toEqual(mentions('hand_db (restarts)', `node.hostname == ${swarm.node(2).hostname}`))
+    await w.passUntil(async () => (await warnings()).join().includes('started on node'), 'the status reports the move')
+    expect(await sql(on(1), 'db', "select to_regclass('orders') is null")).toBe('t')
+
+    commit(stack({ ...next, deploy: constraintIn((await warnings())[0]) }))
+    await w.passUntil(async () => (await warnings()).length === 0, 'the warning ends')
+    expect(await sql(on(2), 'db', 'select count(*) from orders')).toBe('100')
+    expect((await toldOf(w.context.store, 'hand')).filter((code) => code === 'application.service-moved')).toHaveLength(1)
+  })
+
   it('keep the uploaded files after the label, which does not cover the next rename', long, async () => {
     const w = await world('files', {})
     await w.exec('app', 'sh', '-c', 'echo photo > /data/upload')
@@ -152,3 +209,48 @@ serviceOr(
     await w.passUntil(async () => (await replicas()) === 1, 'the service is restored')
   })
 })
+
+for (const engine of ['installed', '26'] as const)
+  serviceOr(
+    `a Swarm of the Engine "${engine}"`,
+    swarmAvailable() && engineAvailable(engine),
+    'run scripts/test-services.sh release as root',
+  )(`dropped jobs on the Engine "${engine}"`, () => {
+    it('are removed, after the printed remedy where the Engine leaves a container in the way', long, async () => {
+      const swarm = await startSwarm(1, engine)
+      onTestFinished(() => swarm.stop(), 120_000)
+      const w = await realWorld(swarm, await swarm.loadImage(), 'jobs')
+      onTestFinished(() => w.close(), 120_000)
+      const job = (command: string) =>
+        w.service({ command: ['sh', '-c', command], deploy: { mode: 'replicated-job', restart_policy: { condition: 'none' } } })
+      const app = w.service()
+      const volumes = { data: {} }
+      await w.deploy({ services: { app, done: { ...job('exit 0'), volumes: ['data:/data'] } }, volumes }, 1, { policy: pruning })
+      await w.polled(async () => (await w.tasks()).includes('complete'), 'the job has completed')
+      const drop = async (name: string) => {
+        w.repo.commit(w.filesOf('jobs', { services: { app } }))
+        await w.passUntil(async () => !(await w.names()).includes(name), `${name} is deleted`)
+      }
+      const hasEnded = async () => (await w.stages()).length === 0
+      await w.pass()
+      await drop('jobs_done')
+      await w.passUntil(hasEnded, 'the first removal ends')
+
+      w.repo.commit(w.filesOf('jobs', { services: { app, slow: job('sleep 3600') } }))
+      await w.pass()
+      await w.polled(async () => (await swarm.docker(['ps', '-qf', 'name=jobs_slow'])) !== '', 'the second job runs')
+      await drop('jobs_slow')
+      const keepsTasks = (await swarm.get('/version')).Version.startsWith('20.10')
+      if (keepsTasks) await swarm.docker(commandIn((await w.prune().service.explain('jobs_slow'))[0].why))
+      await w.passUntil(hasEnded, 'the second removal ends')
+      expect([await w.names(), await swarm.docker(['ps', '-qf', 'name=jobs_slow'])]).toEqual([['jobs_app', 'jobs_default'], ''])
+
+      w.declare()
+      if (keepsTasks) {
+        await w.reaches('residual')
+        await swarm.docker(commandIn((await w.sweep()).items[0].why))
+      }
+      await w.ends()
+      expect([await w.names(), await w.volumes([1])]).toEqual([[], ['']])
+    })
+  })

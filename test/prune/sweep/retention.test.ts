@@ -230,7 +230,9 @@ describe('what stays', { timeout: 120_000 }, () => {
     w.fake.tasks.set('db_app', [elsewhere, {}])
     await again(w)
     await w.drop()
-    expect((await w.item()).why).toEqual(mentions('on node host-node2', 'earlier prune, on host-node1', '== host-node1', '== host-node2'))
+    expect((await w.item()).why).toEqual(
+      mentions('on node host-node2', 'moved, on host-node1', 'check which copy', '== host-node1', '== host-node2'),
+    )
   })
 
   it.each([{ driver_opts: { type: 'cifs', device: '//nas/db' } }, { driver: 'rexray' }])(

@@ -4,9 +4,11 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { createPrune } from '../../../src/prune/loop/index.ts'
 import { findBefore, unpackBefore } from '../../chaos/before.ts'
 import { mentions } from '../../support/mentions.ts'
+import { realWorld } from '../../support/prune-real.ts'
 import { volumeWorld } from '../../support/prune-volumes.ts'
-import { releaseFile } from '../../support/prune-world.ts'
+import { releaseFile, toldOf } from '../../support/prune-world.ts'
 import { serviceOr } from '../../support/services/skip.ts'
+import { startSwarm, swarmAvailable } from '../../support/services/swarm.ts'
 
 const day = 86_400_000
 const graceMs = 900_000
@@ -109,4 +111,45 @@ serviceOr(
       expect([w.a.names(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([[], []])
     },
   )
+})
+
+serviceOr(
+  'the git history and a Swarm',
+  findBefore().kind === 'found' && swarmAvailable(),
+  'clone the whole repository, and run scripts/test-services.sh release as root',
+)('an upgrade on a real Swarm of two nodes', () => {
+  it('from 62bdab5b restarts no service, refuses no unchanged release, and reports a later move', { timeout: 600_000 }, async () => {
+    const old = unpackBefore({ kind: 'found', commit: '62bdab5b', what: 'release 62bdab5b' })
+    onTestFinished(() => old.remove())
+    const { createPrune: create } = await import(join(old.program, '../../src/prune/loop/index.ts'))
+    const swarm = await startSwarm(2)
+    onTestFinished(() => swarm.stop(), 120_000)
+    const w = await realWorld(swarm, await swarm.loadImage(), 'up', { create })
+    onTestFinished(() => w.close(), 120_000)
+    const app = w.service({ volumes: ['data:/data'] })
+    const job = { ...app, command: ['sh', '-c', 'exit 0'], deploy: { mode: 'replicated-job' } }
+    const setAvailability = (node: number, value: string) =>
+      swarm.docker(['node', 'update', '--availability', value, swarm.node(node).hostname])
+    await setAvailability(1, 'pause')
+    await w.deploy({ services: { app, worker: app, job }, volumes: { data: {} } }, 2)
+    await w.polled(async () => (await w.tasks()).includes('complete'), 'the job has completed')
+    await setAvailability(1, 'active')
+    await w.pass()
+    const taskIds = async () => (await swarm.get('/tasks')).map(({ ID }) => ID).toSorted()
+    const before = await taskIds()
+
+    const writes = []
+    w.wire.before = ({ method, path }) => method !== 'GET' && path.startsWith('/services') && writes.push(path)
+    await w.restart({ create: createPrune })
+    await w.pass(3)
+    const [{ plan }] = await w.prune().service.plan('up')
+    const shown = () => w.prune().service.application('up')
+    expect([writes, await taskIds(), plan.changes, plan.refused]).toEqual([[], before, false, []])
+    expect(await shown()).toMatchObject({ sync: 'synced', drift: 'none', error: null, releases: [{ notes: [] }] })
+
+    await setAvailability(2, 'drain')
+    await w.passUntil(async () => (await shown()).releases[0].notes.length === 2, 'both servers are reported')
+    expect((await shown()).releases[0].notes[0].text).toEqual(mentions('up_app', '--availability active', swarm.node(2).hostname))
+    expect((await toldOf(w.context.store, 'up')).filter((code) => code === 'application.service-moved')).toHaveLength(2)
+  })
 })

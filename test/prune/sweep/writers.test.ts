@@ -250,16 +250,42 @@ describe('a writer that already runs', { timeout: 120_000 }, () => {
     expect([await w.prune().service.application('other'), w.replicas('pg_db')]).toMatchObject([{ sync: 'synced', error: null }, 1])
   })
 
-  it('is updated and reported, and a service that was declared with it is restored', async () => {
+  it('gets no warning for a service that was declared with it, and that service is restored', async () => {
     const w = await deployed(pruning, { db, worker: db })
     await w.pass()
     await w.push({ db: { ...db, image: 'postgres:18' } })
-    expect([await w.error(), await w.notes()]).toEqual([null, [mentions('pg_db writes to volume pg_data', 'pg_worker')]])
+    expect([await w.error(), await w.notes()]).toEqual([null, []])
     await w.pass()
     expect(w.replicas('pg_worker')).toBe(0)
     await w.hold()
     await w.pass()
     expect(w.replicas('pg_worker')).toBe(1)
+  })
+
+  it.each([
+    ['has completed', 'complete', []],
+    ['still runs', 'running', [mentions('pg_migrate writes to volume pg_data', 'manual')]],
+  ])('is no writer if it is a job that %s, unless the apply runs it again', async (_, state, notes) => {
+    const migrate = { ...db, deploy: { mode: 'replicated-job' } }
+    const w = await deployed({}, { migrate })
+    w.fake.tasks.set('pg_migrate', [{ state }])
+    await w.byHand('service', { Name: 'manual', TaskTemplate: byHand })
+    await w.pass()
+    expect(await w.notes()).toEqual(notes)
+    w.repo.commit({ 'pg.yml': stack({ migrate: { ...migrate, image: 'postgres:18' } }) })
+    const [{ plan }] = await w.prune().service.plan('shop')
+    expect(plan.text).toEqual(mentions('pg_migrate (restarts): the job runs again', 'pg_migrate writes to volume pg_data'))
+  })
+
+  it('is not warned about when a worker that it was declared with is renamed, and nor is a completed job', async () => {
+    const migrate = { ...db, deploy: { mode: 'replicated-job' } }
+    const w = await deployed({}, { web: db, worker: db })
+    w.fake.tasks.set('pg_migrate', [{ state: 'complete' }])
+    await w.push({ web: db, worker: db, migrate })
+    await w.push({ web: db, queue: db, migrate })
+    expect(await w.notes()).toEqual([mentions('service pg_queue would write', 'pg_worker')])
+    await w.push({ web: db, queue: sharing('worker'), migrate })
+    expect([w.replicas('pg_queue'), await w.notes()]).toEqual([1, []])
   })
 
   it('delays a restore until its last task has ended', async () => {

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { lastRunsOn, saveLastRun } from '../../../src/store/prune/last-runs.ts'
 import { addPlaces, placesOn } from '../../../src/store/prune/volumes.ts'
 import { eachStore } from '../../support/stores.ts'
 
@@ -10,5 +11,13 @@ eachStore('the recorded volume locations', (open) => {
     await store.write((tx) => addPlaces(tx, 'one', ['a', 'b', 'departed'].map(place)))
     await store.write((tx) => addPlaces(tx, 'another', [place('a')]))
     expect(await store.read((session) => placesOn(session, 'one', ['a', 'b']))).toEqual([place('a'), place('b')])
+  })
+
+  it('replace a last run only if it is still the one that was read', async () => {
+    const store = await open()
+    const [first, second, third] = ['a', 'b', 'c'].map((node) => ({ volume: 'data', service: 'db', nodeIds: [node] }))
+    const save = (run, replaces?) => store.write((tx) => saveLastRun(tx, 'one', run, replaces))
+    expect([await save(first), await save(third), await save(second, first), await save(third, first)]).toEqual([true, false, true, false])
+    expect(await store.read((session) => lastRunsOn(session, 'one', ['data']))).toEqual([second])
   })
 })

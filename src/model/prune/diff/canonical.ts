@@ -35,7 +35,8 @@ export const canonicalService = (spec: JsonMap, networkName: (id: string) => str
         CapabilityDrop: sorted(container['CapabilityDrop']),
       },
       RestartPolicy: { Delay: 5 * second, ...restart, Condition: keyword(restart['Condition'], 'any') },
-      Placement: { ...placement, Constraints: sorted(placement['Constraints']) },
+      // The Docker CLI copies `Platforms` from the image's manifest, and no stack file can declare them.
+      Placement: { ...placement, Platforms: null, Constraints: sorted(placement['Constraints']) },
       Networks: keyed(task['Networks'], (one) => networkName(textOf(one['Target'])), ['Target']),
     },
     Mode: modeOf(mapOf(spec['Mode'])),

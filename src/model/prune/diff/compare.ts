@@ -3,7 +3,7 @@ import { compareDigests } from '../digest.ts'
 import { isMap, valueAt, type Json, type JsonMap } from '../document.ts'
 import { canonicalSubnet } from '../swarm/addresses.ts'
 import { encryptedNames } from '../swarm/encrypted.ts'
-import { contentLabel, createdLabel } from '../swarm/stamp.ts'
+import { claimLabel, contentLabel, createdLabel, uidLabel } from '../swarm/stamp.ts'
 import { subnetsOf } from '../swarm/subnets.ts'
 import type { FileObjectSpec, NetworkSpec } from '../swarm/types.ts'
 import { canonicalService } from './canonical.ts'
@@ -20,11 +20,19 @@ export interface Compared {
   doubt?: string
 }
 
+/**
+ * An ownership label that a live mount lacks, as after an adoption. Adding it would restart the tasks and not reach the existing volume, so
+ * it waits until the tasks change for another reason.
+ */
+const addsMountStamp = ({ field, from }: Change): boolean =>
+  from === null && field.startsWith('Mounts.') && [uidLabel, claimLabel].some((label) => field.endsWith(`.VolumeOptions.Labels.${label}`))
+
 /** Compares field by field and ignores the Engine's defaults. Decrypted values are masked. */
 export const serviceChanges = (live: JsonMap, want: JsonMap, networkName: (id: string) => string): Change[] => {
   const [before, after] = [canonicalService(live, networkName), canonicalService(want, networkName)]
   const encrypted = new Set([...encryptedNames(live), ...encryptedNames(want)].map((name) => `Env.${name}`))
-  return changesBetween(withImage(before, after), after).map(({ field, from, to }) =>
+  const changes = changesBetween(withImage(before, after), after).filter((one) => !addsMountStamp(one))
+  return changes.map(({ field, from, to }) =>
     encrypted.has(field) ? { field, from: from === null ? null : '***', to: to === null ? null : '***' } : { field, from, to },
   )
 }

@@ -12,7 +12,7 @@ import type { Change } from './changes.ts'
 import { type Compared, compareConfig, compareNetwork, compareSecret, rolledBackText, serviceChanges, wasRolledBack } from './compare.ts'
 import { labelsIn, nameIn, type Observed, type Listing, type LiveNetwork, type LiveObject } from './observed.ts'
 import { restartsTasks, whyRejected } from './service-write.ts'
-import { withoutScheduledRuns } from '../role.ts'
+import { restartOf, withoutScheduledRuns } from '../role.ts'
 
 export type PlannedKind = SwarmKind
 /** The kinds that a manager can list. Volumes are local to each node. */
@@ -104,7 +104,8 @@ export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: str
     const live = observed.services.ok ? observed.services.list.find(({ ID }) => ID === entry.id) : undefined
     const why = whyRejected(want, live, observed)
     if (why !== null) return { ...entry, action: 'blocked', why }
-    return live !== undefined && restartsTasks(live, want as unknown as JsonMap, observed, nameOf) ? { ...entry, restarts: true } : entry
+    if (live === undefined || !restartsTasks(live, want as unknown as JsonMap, observed, nameOf)) return entry
+    return { ...entry, restarts: true, why: restartOf(live.Spec) === 'job' ? 'the job runs again' : entry.why }
   }
   const entries = [
     ...entriesOf('network', wanted.networks, networks, about, (want, { Spec }) => compareNetwork(want, Spec)),

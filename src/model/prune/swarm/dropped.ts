@@ -12,19 +12,19 @@ export type DroppedServices = ReadonlyMap<string, Dropped>
 
 export interface Refusal {
   text: string
-  /** The live service whose deletion would end the refusal. */
-  causedBy?: string
+  /** The live services whose deletion would end the refusal. */
+  causedBy?: readonly string[]
 }
 
-export const removeCommand = (service: string): string => `run "docker service rm ${service}"`
+export const removeCommand = (...services: string[]): string => `run "docker service rm ${services.join(' ')}"`
 
 /** Advises `pruneFirst` only where pruning is already on, and names everything that it deletes. */
-export const removalAdvice = (service: string, dropped: DroppedServices): string => {
-  if (dropped.get(service)?.pruned !== 'after-apply') return removeCommand(service)
+export const removalAdvice = (inTheWay: readonly string[], dropped: DroppedServices): string => {
+  if (inTheWay.some((name) => dropped.get(name)?.pruned !== 'after-apply')) return removeCommand(...inTheWay)
   const pruned = [...dropped].filter(([, one]) => one.pruned === 'after-apply')
   const units = [...Map.groupBy(pruned, ([, one]) => one.release)].map(([release, services]) => {
     const names = services.map(([name]) => name).join(', ')
     return release === undefined ? names : `all of release ${release} (${names})`
   })
-  return `set syncPolicy.pruneFirst to delete ${units.join(' and ')} before the apply, or ${removeCommand(service)}`
+  return `set syncPolicy.pruneFirst to delete ${units.join(' and ')} before the apply, or ${removeCommand(...inTheWay)}`
 }

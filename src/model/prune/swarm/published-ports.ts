@@ -91,7 +91,7 @@ export const portRefusals = ({ writes, swarm: { services, networks }, dropped }:
   const holders = portHolders(services.list.filter(({ Spec }) => dropped.get(nameIn(Spec))?.pruned !== 'before-apply'))
   const lacksIngress = networks.ok && !networks.list.some((one) => one['Ingress'] === true)
   const remedy = ({ holder, port }: PortClash): string => {
-    if (dropped.has(holder)) return `${removalAdvice(holder, dropped)}, or use another port`
+    if (dropped.has(holder)) return `${removalAdvice([holder], dropped)}, or use another port`
     const written = writes.flat().find((one) => one.Name === holder)
     const isReleased = written !== undefined && !written.EndpointSpec.Ports?.some((one) => portText(one) === port)
     return isReleased ? `remove the port from ${holder} in an earlier commit` : `use another port, or remove it from ${holder}`
@@ -99,7 +99,7 @@ export const portRefusals = ({ writes, swarm: { services, networks }, dropped }:
   return writes.map((release) => [
     ...orderByPorts(release, holders).clashes.map((one) => ({
       text: `service ${one.service}: port ${one.port} is already published by service ${one.holder}: ${remedy(one)}`,
-      causedBy: one.holder,
+      causedBy: [one.holder],
     })),
     ...release
       .filter((one) => lacksIngress && one.EndpointSpec.Ports?.some(isIngress))

@@ -30,8 +30,9 @@ export const sharingOf = (service: JsonMap, other: JsonMap): Sharing => {
   return valueIn(service) === 'true' || valueIn(other) === 'true' ? 'with-all' : 'none'
 }
 
-/** The advised value keeps the partners that the service already names. */
-export const sharingAdvice = (service: JsonMap, partners: readonly string[]): string => {
-  const value = [...new Set([...partnersOf(service), ...partners])].join(',')
-  return `for shared files, never a database, set ${sharingLabel}: "${value}" in the deploy.labels of ${nameIn(service)}`
+/** The advised values keep the partners that each service already names. */
+export const sharingAdvice = (services: readonly JsonMap[], partnersFor: (service: JsonMap) => readonly string[]): string => {
+  const byValue = Map.groupBy(services, (service) => [...new Set([...partnersOf(service), ...partnersFor(service)])].join(','))
+  const labels = [...byValue].map(([value, all]) => `${sharingLabel}: "${value}" in the deploy.labels of ${all.map(nameIn).join(', ')}`)
+  return `for shared files, never a database, set ${labels.join(' and ')}`
 }

@@ -1,15 +1,15 @@
 /**
- * Keeps a successor with the data of the dropped or stopped service whose volume it takes over. Swarm does not schedule a task near its
- * volume, and any other node creates an empty one.
+ * Finds whose data a service needs when it starts or restarts. Swarm does not schedule a task near its volume, and any other node creates
+ * an empty one.
  */
-import { labelOf, nameIn } from '../diff/observed.ts'
-import { valueAt, type JsonMap } from '../document.ts'
-import { nodeText, type Read } from '../sweep/facts.ts'
-import { strayTaskReportMs } from '../sweep/volume-nodes.ts'
-import { admittedNodes, constraintsFor, namesNode, type PlacementNode } from './constraints.ts'
-import { shareNode, writersOf, type LastRun, type Writer } from './last-runs.ts'
+import { labelOf, nameIn, type LiveTask } from '../diff/observed.ts'
+import type { JsonMap } from '../document.ts'
+import type { Read } from '../sweep/facts.ts'
+import type { PlacementNode } from './constraints.ts'
+import { isGlobal, lastNodesOf, writerOf, writersOf, type LastRun, type Writer } from './last-runs.ts'
 import { namespaceLabel } from './stamp.ts'
-import { startsTasks, writesTo } from './writers.ts'
+import { reusableMountsOf, type VolumeMount } from './volume-mounts.ts'
+import { startsTasks, writesTo, type ServiceWrite } from './writers.ts'
 
 export interface VolumeLocations {
   lastRuns: readonly LastRun[]
@@ -27,15 +27,20 @@ export interface Succession extends VolumeLocations {
   recorded: readonly JsonMap[]
   isDropped: (service: string) => boolean
   isDeclaredAtZero: (service: string) => boolean
-  wereDeclaredTogether: (service: string, other: string) => boolean
+  tasksOf: (service: string) => readonly LiveTask[]
 }
 
-export interface PlacementProblem {
-  severity: 'refusal' | 'warning'
-  text: string
+/** A declared service that is about to start, and an earlier user of one of its local volumes, which may be the service itself. */
+export interface Takeover {
+  service: JsonMap
+  predecessor: Writer
 }
 
-/** The earlier writers of the volume that are most like the service. A dropped sidecar may have run beside an empty copy. */
+/**
+ * A new writer follows those dropped or stopped writers of its volume that are most like it: servers before jobs, then the same image
+ * repository, then the same name in its stack, then the most recently dropped. Start times say nothing, because a sidecar that was added
+ * later may have run beside an empty copy.
+ */
 const predecessorsOf = (service: JsonMap, successor: Writer, succession: Succession): Writer[] => {
   const { lastRuns, places, live, recorded, isDropped, isDeclaredAtZero } = succession
   const isOnVolume = ({ volume }: { volume: string }): boolean => volume === successor.volume
@@ -60,83 +65,24 @@ const predecessorsOf = (service: JsonMap, successor: Writer, succession: Success
   return [...recent, ...atZero].filter((one) => !one.isRemote)
 }
 
-const nodeNames = (ids: readonly string[], nodes: readonly PlacementNode[], { places }: Succession): string => {
-  const hostnameOf = (id: string) => (nodes.find((one) => one.id === id) ?? places.find((one) => one.nodeId === id))?.hostname ?? null
-  return ids.map((id) => nodeText({ id, hostname: hostnameOf(id) })).join(', ')
+/** A restart follows the service's own tasks. A service that has never run with the volume has no data to lose. */
+const earlierTasksOf = (service: JsonMap, mount: VolumeMount, { lastRuns, tasksOf }: Succession): Writer[] => {
+  const writer = writerOf(service, mount)
+  const own = lastRuns.find((one) => one.volume === writer.volume && one.service === writer.service)
+  const nodeIds = lastNodesOf(writer, tasksOf(writer.service), own)
+  return nodeIds.length === 0 ? [] : [{ ...writer, nodeIds, move: own?.move }]
 }
 
-const pinText = (service: JsonMap, withData: readonly PlacementNode[], nodes: readonly PlacementNode[]): string => {
-  const constraints = constraintsFor(withData, nodes).join(' and ')
-  const key = `the deploy.placement.constraints of ${nameIn(service)}`
-  if (constraints === '') return `remove ${key}`
-  return admittedNodes(service, withData).length > 0 ? `add ${constraints} to ${key}` : `replace ${key} with ${constraints}`
+const earlierUsersOf = (service: JsonMap, mount: VolumeMount, write: ServiceWrite, succession: Succession): Writer[] => {
+  const isWriter = (spec: JsonMap): boolean => nameIn(spec) === nameIn(service) && writesTo(spec, mount.name)
+  const startsWriting = write.isWritten && mount.isWritable && !succession.live.some(isWriter)
+  if (!startsWriting) return write.restarts ? earlierTasksOf(service, mount, succession) : []
+  const own = succession.lastRuns.find((one) => one.volume === mount.name && one.service === nameIn(service))
+  return own !== undefined && succession.recorded.some(isWriter) ? [own] : predecessorsOf(service, writerOf(service, mount), succession)
 }
 
-/** An unpinned predecessor may already have moved away from its data, and can do so when it is restored. */
-const cautionsFor = ({ service, volume, nodeIds }: Writer, nodes: readonly PlacementNode[], { places, live }: Succession): string[] => {
-  const others = nodes.filter(({ id }) => !nodeIds.includes(id))
-  const withCopy = others.filter(({ id }) => places.some((one) => one.volume === volume && one.nodeId === id))
-  const canMove = live.some((spec) => nameIn(spec) === service && admittedNodes(spec, others).length > 0)
-  return [
-    ...(withCopy.length > 0
-      ? [`node ${withCopy.map(nodeText).join(', ')} has also had that volume, so first check which copy has the data`]
-      : []),
-    ...(canMove ? [`pin ${service} there too, in an earlier commit, or a revert can restart it without the data`] : []),
-  ]
-}
-
-const problemsBeforeStart = (service: JsonMap, predecessor: Writer, succession: Succession): PlacementProblem[] => {
-  // A service that returns under its own name only gets a warning, so that no revert or repair is blocked.
-  const isReturn = predecessor.service === nameIn(service)
-  const severity = isReturn ? 'warning' : 'refusal'
-  const takeover = `service ${nameIn(service)} takes over volume ${predecessor.volume} from ${isReturn ? 'its earlier task' : predecessor.service}`
-  const listed = succession.nodes()
-  if (!listed.read) return [{ severity, text: `${takeover}, but the nodes could not be listed: ${listed.why}` }]
-  const nodes = listed.value
-  const { nodeIds } = predecessor
-  const withData = nodes.filter(({ id }) => nodeIds.includes(id))
-  const lastRun = `${takeover}, which last ran on node ${nodeNames(nodeIds, nodes, succession)}`
-  const warn = (text: string): PlacementProblem[] => [{ severity: 'warning', text }]
-  if (nodeIds.length > 0 && nodes.length > 0 && withData.length === 0)
-    return warn(`${lastRun}; that node has left the Swarm, so the service starts without its data`)
-  if (nodes.length <= 1) return []
-  if (nodeIds.length === 0)
-    return warn(`${takeover}, whose last node is unknown: find the data with "docker volume ls" on each node, and pin the service there`)
-  const admitted = admittedNodes(service, nodes)
-  if (admitted.length > 0 && admitted.every((one) => withData.includes(one))) return []
-  const pin = pinText(service, withData, nodes)
-  if (predecessor.isExternal) return warn(`${lastRun}: if that external volume is local, ${pin}`)
-  if (admitted.length === 1 && namesNode(service))
-    return warn(`${lastRun}, but is pinned to node ${admitted.map(nodeText).join()}: unless you have copied the data there, ${pin}`)
-  const risk = admitted.length === 0 ? 'its constraints admit no node' : 'could start on another node without the data'
-  return [{ severity, text: [`${lastRun}, but ${risk}: ${pin}`, ...cautionsFor(predecessor, nodes, succession)].join('; ') }]
-}
-
-/** An automated sync applies a plan at once, so the status keeps its warning. */
-const problemsAfterStart = (run: LastRun, earlier: LastRun, succession: Succession): PlacementProblem[] => {
-  if (earlier.isTask || earlier.since >= run.since || shareNode(run, earlier)) return []
-  if (!succession.isDropped(earlier.service) || succession.wereDeclaredTogether(run.service, earlier.service)) return []
-  const listed = succession.nodes()
-  const [here, there] = [run, earlier].map(({ nodeIds }) => nodeNames(nodeIds, listed.read ? listed.value : [], succession))
-  const text = `service ${run.service} runs on node ${here}, but ${earlier.service} last wrote to volume ${run.volume} on node ${there}: check that it has the data`
-  return [{ severity: 'warning', text }]
-}
-
-/** @param isWritten whether the apply creates or updates the declared service */
-export const placementProblems = (service: JsonMap, isWritten: boolean, succession: Succession): PlacementProblem[] => {
-  const isGlobal = ['Global', 'GlobalJob'].some((mode) => valueAt(service, ['Mode', mode]) !== undefined)
-  if (isGlobal || !startsTasks(service)) return []
-  return writersOf(service).flatMap((writer) => {
-    if (writer.isRemote) return []
-    const runs = succession.lastRuns.filter((one) => one.volume === writer.volume)
-    const own = runs.find((one) => one.service === writer.service)
-    const isWriter = (spec: JsonMap): boolean => nameIn(spec) === writer.service && writesTo(spec, writer.volume)
-    if (isWritten && !succession.live.some(isWriter)) {
-      const isRestart = own !== undefined && succession.recorded.some(isWriter)
-      const predecessors = isRestart ? [own] : predecessorsOf(service, writer, succession)
-      return predecessors.flatMap((one) => problemsBeforeStart(service, one, succession))
-    }
-    if (own === undefined || succession.now >= own.since + strayTaskReportMs) return []
-    return runs.flatMap((one) => problemsAfterStart(own, one, succession))
-  })
+export const takeoversBy = (service: JsonMap, write: ServiceWrite, succession: Succession): Takeover[] => {
+  if (isGlobal(service) || !startsTasks(service)) return []
+  const local = reusableMountsOf(service).filter((mount) => !mount.isRemote)
+  return local.flatMap((mount) => earlierUsersOf(service, mount, write, succession)).map((predecessor) => ({ service, predecessor }))
 }

@@ -34,10 +34,13 @@ export const volumeMountsOf = (service: JsonMap): VolumeMount[] => {
 /** Template fields that no two services have in common. */
 const uniqueToService = /\{\{-?\s*\.(?:Service\.ID|Task\.ID|Task\.Name)\s*-?\}\}/
 
-export const writableMountsOf = (service: JsonMap): VolumeMount[] =>
+/** The mounts whose volume another task may mount too, with the service's name expanded. */
+export const reusableMountsOf = (service: JsonMap): VolumeMount[] =>
   volumeMountsOf(service)
-    .filter(({ name, isWritable }) => isWritable && !uniqueToService.test(name))
+    .filter(({ name }) => !uniqueToService.test(name))
     .map((mount) => ({ ...mount, name: mount.name.replace(/\{\{\s*\.Service\.Name\s*\}\}/g, nameIn(service)) }))
+
+export const writableMountsOf = (service: JsonMap): VolumeMount[] => reusableMountsOf(service).filter((one) => one.isWritable)
 
 /** The volumes of `service` that both services mount writable. */
 export const writtenByBoth = (service: JsonMap, other: JsonMap): VolumeMount[] => {

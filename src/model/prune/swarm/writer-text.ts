@@ -2,61 +2,91 @@
 import { nameIn } from '../diff/observed.ts'
 import { valueAt, type JsonMap } from '../document.ts'
 import { nodeText, removeNodeAdvice, type Read, type SwarmNode } from '../sweep/facts.ts'
+import { anonymousVolumesOf } from '../sweep/specs.ts'
 import { removalAdvice, removeCommand, type DroppedServices, type Refusal } from './dropped.ts'
 import { sharingAdvice, sharingLabel, sharingOf } from './sharing.ts'
 import { writableMountsOf } from './volume-mounts.ts'
-import type { Overlap, StoppingWriter } from './writers.ts'
+import type { Overlap, Standing, StoppingWriter } from './writers.ts'
 
-export interface OverlapFacts {
+/** An overlap with the declared service that it concerns. */
+export interface DeclaredOverlap extends Overlap {
+  service: JsonMap
   /** Whether the apply creates or updates the service. */
   isWritten: boolean
-  dropped: DroppedServices
   /** Whether one revision declared both services. The records do not show that for two releases. */
-  declaredWith: (other: string) => 'together' | 'apart' | 'unknown'
+  declared: 'together' | 'apart' | 'unknown'
 }
 
-const otherText = ({ other, standing }: Overlap): string => {
-  if (standing.kind === 'dropped') return `the dropped service ${other}`
-  if (standing.kind === 'stopping') return `the stopping tasks of ${other}`
-  return standing.application === null ? `the unmanaged service ${other}` : `service ${other} of application ${standing.application}`
+export const namesText = (names: readonly string[]): string => names.join(', ')
+export const servicesText = (names: readonly string[]): string => `${names.length === 1 ? 'service' : 'services'} ${namesText(names)}`
+
+const othersIn = (overlaps: readonly Overlap[]): string[] => [...new Set(overlaps.map((one) => one.other))].toSorted()
+
+/** The other services of the overlaps, grouped by their standing. */
+const othersByStanding = (overlaps: readonly Overlap[]): { standing: Standing; names: string[] }[] =>
+  [...Map.groupBy(overlaps, (one) => JSON.stringify(one.standing)).values()].map((all) => ({
+    standing: (all[0] as Overlap).standing,
+    names: othersIn(all),
+  }))
+
+const otherText = (names: readonly string[], standing: Standing): string => {
+  if (standing.kind === 'dropped') return `the dropped ${servicesText(names)}`
+  if (standing.kind === 'stopping') return `the stopping tasks of ${namesText(names)}`
+  return standing.application === null
+    ? `the unmanaged ${servicesText(names)}`
+    : `${servicesText(names)} of application ${standing.application}`
 }
 
-const remedyText = ({ other, standing }: Overlap, dropped: DroppedServices): string => {
-  if (standing.kind === 'dropped') return removalAdvice(other, dropped)
-  if (standing.kind === 'stopping') return `scale ${other} to zero in an earlier commit`
-  return `if it replaces ${other}, drop that from its application and ${removeCommand(other)}`
+const remedyText = (names: readonly string[], standing: Standing, dropped: DroppedServices): string => {
+  if (standing.kind === 'dropped') return removalAdvice(names, dropped)
+  if (standing.kind === 'stopping') return `scale ${namesText(names)} to zero in an earlier commit`
+  return `if it replaces ${namesText(names)}, drop that from its application and ${removeCommand(...names)}`
 }
 
-const severityOf = (overlap: Overlap, { isWritten, dropped, declaredWith }: OverlapFacts): 'refusal' | 'warning' | 'none' => {
-  const { other, standing, sharing, isNew, isSameRepository } = overlap
+const severityOf = (overlap: DeclaredOverlap, dropped: DroppedServices): 'refusal' | 'warning' | 'none' => {
+  const { other, standing, sharing, isNew, isSameRepository, isWritten, declared } = overlap
   if (isNew && (!isWritten || dropped.get(other)?.pruned === 'before-apply')) return 'none'
-  if (sharing === 'with-all')
-    return standing.kind === 'dropped' && isSameRepository && declaredWith(other) !== 'together' ? 'warning' : 'none'
-  if (!isNew && standing.kind === 'stopping') return 'none'
-  if (!isNew) return isSameRepository || declaredWith(other) === 'apart' ? 'warning' : 'none'
+  if (sharing === 'with-all') return standing.kind === 'dropped' && isSameRepository && declared !== 'together' ? 'warning' : 'none'
+  if (!isNew && (standing.kind === 'stopping' || declared === 'together')) return 'none'
+  if (!isNew) return isSameRepository || declared === 'apart' ? 'warning' : 'none'
   // Git says nothing about an unmanaged service, so it is no sign of a rename.
   return standing.kind === 'foreign' && standing.application === null ? 'warning' : 'refusal'
 }
 
+const warningRemedy = (group: readonly Overlap[]): string => {
+  const { isNew, sharing } = group[0] as Overlap
+  if (sharing !== 'with-all') return 'stop one of them'
+  const stop = isNew ? `first ${removeCommand(...othersIn(group))}` : 'stop one of them'
+  return `${sharingLabel}: "true" allows this, so for a database ${stop} and remove the label`
+}
+
+/** The overlaps that one message covers: those of a volume that have the same kind of remedy. */
+const groupsOf = (overlaps: readonly DeclaredOverlap[]): DeclaredOverlap[][] => [
+  ...Map.groupBy(overlaps, ({ volume, isNew, sharing }) => JSON.stringify([volume, isNew, sharing])).values(),
+]
+
+/** @param overlaps those of all services of a release */
 export const overlapReport = (
-  service: JsonMap,
-  overlaps: readonly Overlap[],
-  facts: OverlapFacts,
+  overlaps: readonly DeclaredOverlap[],
+  dropped: DroppedServices,
 ): { refusals: Refusal[]; warnings: string[] } => {
-  const refused = overlaps.filter((one) => severityOf(one, facts) === 'refusal')
-  const warned = overlaps.filter((one) => severityOf(one, facts) === 'warning')
-  const partners = [...refused, ...warned].map((one) => one.other)
-  const describe = (overlap: Overlap, remedy: string): string => {
-    const writes = `service ${nameIn(service)} ${overlap.isNew ? 'would write' : 'writes'} to volume ${overlap.volume}`
-    return `${writes} beside ${otherText(overlap)}, which can corrupt its data: ${remedy}; ${sharingAdvice(service, partners)}`
+  const refused = overlaps.filter((one) => severityOf(one, dropped) === 'refusal')
+  const warned = overlaps.filter((one) => severityOf(one, dropped) === 'warning')
+  const partnersFor = (service: JsonMap): string[] => othersIn([...refused, ...warned].filter((one) => one.service === service))
+  const describe = (group: readonly DeclaredOverlap[], remedy: string): string => {
+    const { volume, isNew } = group[0] as Overlap
+    const services = [...new Set(group.map((one) => one.service))]
+    const present = services.length === 1 ? 'writes' : 'write'
+    const writes = `${servicesText(services.map(nameIn))} ${isNew ? 'would write' : present} to volume ${volume}`
+    const others = othersByStanding(group).map(({ names, standing }) => otherText(names, standing))
+    return `${writes} beside ${others.join(' and ')}, which can corrupt its data: ${remedy}; ${sharingAdvice(services, partnersFor)}`
   }
   return {
-    refusals: refused.map((overlap) => ({ text: describe(overlap, remedyText(overlap, facts.dropped)), causedBy: overlap.other })),
-    warnings: warned.map((overlap) => {
-      const stop = overlap.isNew ? `first ${removeCommand(overlap.other)}` : 'stop one of them'
-      const labelled = `${sharingLabel}: "true" allows this, so for a database ${stop} and remove the label`
-      return describe(overlap, overlap.sharing === 'with-all' ? labelled : 'stop one of them')
+    refusals: groupsOf(refused).map((group) => {
+      const remedies = othersByStanding(group).map(({ names, standing }) => remedyText(names, standing, dropped))
+      return { text: describe(group, remedies.join('; also ')), causedBy: othersIn(group) }
     }),
+    warnings: groupsOf(warned).map((group) => describe(group, warningRemedy(group))),
   }
 }
 
@@ -76,8 +106,17 @@ export const startFirstWarnings = (service: JsonMap): string[] => {
   const isSingle = (valueAt(service, ['Mode', 'Replicated', 'Replicas']) ?? 1) === 1
   if (keys.length === 0 || !isSingle || sharingOf(service, service) !== 'none') return []
   const name = nameIn(service)
-  const remedy = `set ${keys.join(' and ')} to stop-first; ${sharingAdvice(service, [name])}`
+  const remedy = `set ${keys.join(' and ')} to stop-first; ${sharingAdvice([service], () => [name])}`
   return writableMountsOf(service)
     .filter((one) => !one.isRemote)
     .map((one) => `service ${name} uses start-first, so two of its tasks write to volume ${one.name} during an update: ${remedy}`)
+}
+
+/** Swarm deletes an anonymous volume with its container. @param live the spec of a service whose tasks an apply may replace */
+export const anonymousVolumeWarnings = (live: JsonMap): string[] => {
+  const paths = anonymousVolumesOf(live).join(', ')
+  if (paths === '') return []
+  return [
+    `service ${nameIn(live)} loses the data in its anonymous volumes (${paths}) when it restarts: to keep that data, first copy it to a named volume and mount that instead`,
+  ]
 }

@@ -63,6 +63,14 @@ export interface SwarmServices {
   tasks: readonly LiveTask[]
 }
 
+/** What an apply does to a declared service. */
+export interface ServiceWrite {
+  /** It is created or updated. */
+  isWritten: boolean
+  /** Its running tasks may be replaced. */
+  restarts: boolean
+}
+
 export interface Overlap {
   volume: string
   other: string
@@ -96,15 +104,19 @@ export const stoppingWriters = (service: JsonMap, { services, tasks }: SwarmServ
 }
 
 /**
- * The other services on the volumes of a declared one. A dropped service counts at any scale, because a cancelled removal restores it.
+ * The other services on the volumes of a declared one. A dropped service counts at any scale, because a cancelled removal restores it. A
+ * finished job counts on neither side, unless the apply runs it again.
  * @param standingOf null for a service that the same application keeps running
  */
 export const overlapsOf = (
   service: JsonMap,
+  { isWritten }: ServiceWrite,
   { services, tasks }: SwarmServices,
   standingOf: (live: LiveObject) => Standing | null,
 ): Overlap[] => {
-  if (!startsTasks(service)) return []
+  const deployed = services.find(({ Spec }) => nameIn(Spec) === nameIn(service))
+  const staysFinished = !isWritten && deployed !== undefined && hasFinished(deployed, tasks)
+  if (!startsTasks(service) || staysFinished) return []
   const fresh = newlyWritten(service, services)
   return services.flatMap((live) => {
     const volumes = writtenByBoth(service, live.Spec)

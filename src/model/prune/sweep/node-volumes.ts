@@ -1,8 +1,10 @@
 /** Decides what happens to each volume on a node, from the specs' mounts and the node's report. */
+import { labelsIn } from '../diff/observed.ts'
 import { fieldsOf } from '../records.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
 import { mayExpandTo } from '../swarm/templates.ts'
 import type { Labels } from '../swarm/types.ts'
+import type { SwarmServices } from '../swarm/writers.ts'
 import type { CoverageRow } from './coverage.ts'
 import { known } from './facts.ts'
 import { type VolumeFacts, volumeVerdict } from './volumes.ts'
@@ -46,11 +48,21 @@ export interface VolumePlace {
   volume: string
 }
 
-/** Includes tasks in any state, because a failed task may have created its volume first. */
-export const placesIn = (tasks: readonly { nodeId: string; spec: unknown }[]): VolumePlace[] =>
-  tasks.flatMap(({ nodeId, spec }) =>
-    mountsOf(spec).flatMap(({ volume, uid }) => (nodeId !== '' && typeof uid === 'string' ? [{ uid, nodeId, volume }] : [])),
+/**
+ * Includes tasks in any state, because a failed task may have created its volume first. An adopted service's mount has only the stack's
+ * label until its tasks change, so it belongs to the release of its service.
+ */
+export const placesIn = ({ services, tasks }: SwarmServices): VolumePlace[] => {
+  const labels = new Map(services.map(({ ID, Spec }) => [ID, labelsIn(Spec)]))
+  return tasks.flatMap(({ nodeId, serviceId, spec }) =>
+    mountsOf(spec).flatMap((mount) => {
+      const service = labels.get(serviceId) ?? {}
+      const isOfStack = mount.stack !== undefined && mount.stack === service[namespaceLabel]
+      const uid = mount.uid ?? (isOfStack ? service[uidLabel] : undefined)
+      return nodeId !== '' && typeof uid === 'string' ? [{ uid, nodeId, volume: mount.volume }] : []
+    }),
   )
+}
 
 export interface VolumeOwner extends Pick<VolumeFacts, 'release' | 'uid' | 'policy' | 'undeclaredForMs'> {
   /** The volumes that its verified records claim. */

@@ -160,7 +160,7 @@ export interface VolumeNode {
   hostname: string | null
   /** At scale-down, the volume was in use only on other nodes. */
   isStale: boolean
-  /** The release had its data here at an earlier prune, and then returned on another node. */
+  /** A service had its data here, and then started on another node. */
   hasEarlierData?: true
 }
 

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { compareNeighbour, neighbourOf } from '../../../../src/model/prune/sweep/neighbours.ts'
 import { volumesLeftBehind } from '../../../../src/model/prune/sweep/renamed.ts'
-import { strayTaskTexts, volumeNodesOf } from '../../../../src/model/prune/sweep/volume-nodes.ts'
 
 describe('a neighbour', () => {
   const graceMs = 900_000
@@ -45,9 +44,7 @@ describe('a neighbour', () => {
   })
 })
 
-const mounting = (Image, Source, Target = '/data') => ({
-  ContainerSpec: { Image, Mounts: [{ Type: 'volume', Source, Target, VolumeOptions: { Labels: { 'leasehold.uid': 'u' } } }] },
-})
+const mounting = (Image, Source, Target = '/data') => ({ ContainerSpec: { Image, Mounts: [{ Type: 'volume', Source, Target }] } })
 
 it.each([
   [['docker.io/library/postgres:18@sha256:ab', 'new_data', '/other'], ['old_data']],
@@ -59,12 +56,4 @@ it.each([
 ])('a release that mounts %j leaves %j behind', (mount, left) => {
   const old = { release: 'old', services: [{ TaskTemplate: mounting('postgres:17', 'old_data') }] }
   expect(volumesLeftBehind(old, { release: 'new', services: [{ TaskTemplate: mounting(...mount) }] })).toEqual(left)
-})
-
-it('reports a task that runs anywhere but on the node that last had the data', () => {
-  const on = (...nodes) => nodes.map((nodeId) => ({ nodeId, state: 'running', desiredState: 'running', spec: mounting('db', 'db_data') }))
-  const places = ['a', 'b'].map((nodeId) => ({ uid: 'u', volume: 'db_data', nodeId, hostname: nodeId }))
-  const nodes = volumeNodesOf(places, on('b'))
-  expect([on(), on('b'), on('b', 'c')].flatMap((tasks) => strayTaskTexts(nodes, tasks))).toEqual([])
-  expect(strayTaskTexts(nodes, on('a'))).toEqual([expect.stringContaining('node.hostname == b')])
 })
