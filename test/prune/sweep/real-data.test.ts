@@ -283,7 +283,7 @@ serviceOr(
     await availability(1, 'active')
     expect([await sql(2, 'pinned', 'table orders'), await volumesOn(2, 'pg-twin')]).toEqual(['42', ['pg-twin_data']])
     await w.pass(2, day)
-    expect([await volumesOn(2, 'pg-twin'), await notes()]).toEqual([[], [mentions('another node', 'pg-loose_data', constraint)]])
+    expect([await volumesOn(2, 'pg-twin'), await notes()]).toEqual([[], [mentions('started on node', 'pg-loose_data', constraint)]])
     await w.push({ shop: { rest: w.idle, pinned, loose: withData({ ...postgres, deploy: on(1) }) } })
     expect([await sql(1, 'loose', 'table orders'), await notes()]).toEqual(['43', []])
   })

@@ -231,7 +231,7 @@ for (const engine of ['installed', '26'] as const)
         w.repo.commit(w.filesOf('jobs', { services: { app } }))
         await w.passUntil(async () => !(await w.names()).includes(name), `${name} is deleted`)
       }
-      const hasEnded = async () => (await w.stages()).length === 0
+      const hasEnded = async () => (await w.sweep()).items.every(({ stage }) => stage === 'spared')
       await w.pass()
       await drop('jobs_done')
       await w.passUntil(hasEnded, 'the first removal ends')
