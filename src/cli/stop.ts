@@ -1,6 +1,7 @@
 /** `leasehold stop ID`, also `release`: ends a lease, deletes its box even if it is kept, and waits until that is verified. */
 import { Option, type Command } from 'commander'
 import { attachToStop, type LeaseHandle } from '../leasing/handle.ts'
+import { readHidden } from '../leasing/hidden.ts'
 import { proofMs, type ReleaseOutcome } from '../leasing/release.ts'
 import { unsavedWarning } from '../leasing/unreturned.ts'
 import { abandonedByForkText, isAbandonedByFork } from '../model/installation/stop.ts'
@@ -70,18 +71,28 @@ const stop = async (cli: Cli, flags: StopFlags, identifier: string): Promise<voi
   const outcome = await (flags.retain ? releasing : cli.waiting(flags, `Deleting the box of ${handle.lease.id}`, releasing))
   if (outcome.code === 'in_use') throw usageError(outcome.why)
   if (unsaved !== null) cli.warn(unsaved)
-  cli.show(flags, outcome.lease, (lease) => briefText(outcome, flags) ?? describeLease(cli, lease))
+  const proof = outcome.code === 'deleted' ? await reportProof(cli, handle) : ''
+  cli.show(flags, outcome.lease, (lease) => briefText(outcome, flags, proof) ?? describeLease(cli, lease))
   if (!flags.retain && outcome.code !== 'deleted') reportUnfinished(cli, handle, outcome, flags)
 }
 
+/** Warns of a box that was only hidden. @returns a sentence about the deletion */
+const reportProof = async (cli: Cli, { holder, lease }: LeaseHandle): Promise<string> => {
+  // Some tokens may not read receipts.
+  const hidden = await readHidden(holder.client, lease).catch(() => 'unreadable' as const)
+  if (hidden === 'unreadable') return 'The provider no longer shows its box.'
+  for (const text of hidden) cli.warn(text)
+  return hidden.length > 0 ? 'The provider hid its box instead of deleting it.' : 'Deletion verified.'
+}
+
 /** Null if the whole lease should be shown. */
-const briefText = ({ code, lease }: ReleaseOutcome, flags: StopFlags): string | null => {
+const briefText = ({ code, lease }: ReleaseOutcome, flags: StopFlags, proof: string): string | null => {
   const { id, cleanup } = lease
   const [heading, remaining] = [`Lease ${id} (${lease.slug}) ${lease.state}.`, remainingText(lease)]
   const isRetained = lease.retainedAt !== null && cleanup.state === 'none' && lease.destroyedAt === undefined
   if (flags.retain) return isRetained ? `${heading}\nIts box is retained until "leasehold stop ${id}".\n` : null
   if (code === 'in_background') return `${heading} Deletion continues in the background.\n`
-  if (code === 'deleted' && remaining === '') return `${heading} Deletion verified.\n`
+  if (code === 'deleted' && remaining === '') return `${heading} ${proof}\n`
   if (code === 'deleted') return `${heading} Its box was deleted.${remaining} See ${whyCommand(id)}.\n`
   // The error that follows names the hold or freeze.
   const isOnlyHeld = code === 'blocked' && !cleanup.needsPerson && cleanup.error === null

@@ -23,6 +23,8 @@ export interface ProviderDescriptor extends ProviderDefaults {
   smallest?: MachineSpec
   /** The vCPUs of `smallest`, for the test's question about its cost. */
   smallestVcpus?: number
+  /** The service may hide a failed box instead of deleting it. Only the receipt then tells which it did. */
+  hidesFailedBoxes?: true
   /** Imports the provider's module. A cloud provider imports its SDK later still, on its first request. */
   load(options: ProviderOptions): Promise<Provider>
   /** Imports the `enter.ts` of an `exec` provider. */
@@ -86,6 +88,7 @@ const descriptors: ProviderDescriptor[] = [
     cloud: true,
     smallest: { type: 'daytona-small' },
     smallestVcpus: 1,
+    hidesFailedBoxes: true,
     callsPerSecond: 20,
     load: async () => (await import('./daytona/index.ts')).createDaytonaProvider(),
     door: async () => (await import('./daytona/enter.ts')).door,

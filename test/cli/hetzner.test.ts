@@ -123,3 +123,23 @@ it.each([
   expect([JSON.parse(out).steps[0].result, err.includes('several times as much')]).toEqual([result, result === 'ok'])
   await expect.poll(fake.left).toEqual([0, 0, 0])
 })
+
+it.each([
+  ['credentials', 'direct', refusal(401, 'unauthorized')],
+  ['credentials', 'brokered', refusal(401, 'unauthorized')],
+  ['permission', 'direct', refusal(403, 'token_readonly')],
+])('names the class %s and the next step if a %s backend test cannot delete its server', async (failure, mode, answer) => {
+  await setUp(mode)
+  skipDirectWaits('backend-test/wait.ts')
+  let state = 'sound'
+  cloud.inject(({ method }) => {
+    if (method === 'DELETE' && state === 'sound') state = 'refusing'
+    return state === 'refusing' && (method === 'DELETE' || failure === 'credentials') ? answer : undefined
+  })
+  const { out } = await cliInProcess(root, { PATH: root })('backend test hetzner --yes --json')
+  const deleted = JSON.parse(out).steps.find(({ step }) => step === 'delete')
+  expect(deleted).toMatchObject({ result: 'failed', failure })
+  state = 'fixed'
+  const [, remedy] = /delete it with "leasehold (stop \w+)/.exec(deleted.detail)
+  expect([await cli(remedy), fake.left()]).toMatchObject([{ status: 0 }, [0, 0, 0]])
+})

@@ -117,6 +117,17 @@ withGateway('daytona', () => {
     expect(daytona.sandboxes.size).toBe(1)
   })
 
+  it('does not call a hidden sandbox deleted, in backend test or stop', async () => {
+    await setUp('direct')
+    daytona.deletionsFail = true
+    const tested = await box.cli(['backend', 'test', 'daytona', '--yes'])
+    expect(tested).toMatchObject({ status: 1, out: expect.stringMatching(/^failed +delete.*hidden.*the runner is unreachable/m) })
+    await warmUp()
+    const stopped = await box.cli(['stop', id])
+    expect(stopped).toMatchObject({ status: 0, out: expect.stringContaining('hid its box'), err: expect.stringContaining('unreachable') })
+    expect(await ok('explain', id)).not.toContain('provider confirmed')
+  })
+
   it('reports a copy and a hidden sandbox, and writes the API key nowhere', async () => {
     await setUp('brokered', { marginSeconds: 0 })
     await warmUp()

@@ -2,11 +2,12 @@
 import { leasePath } from '../../box/lease/get.ts'
 import { defaultConnectMs } from '../../box/login.ts'
 import type { LeaseHandle } from '../../leasing/handle.ts'
+import { readHidden } from '../../leasing/hidden.ts'
 import { proofMs, type ReleaseOutcome } from '../../leasing/release.ts'
 import { runInBox } from '../../leasing/run/index.ts'
 import type { Session } from '../../leasing/session.ts'
 import { failed, ok, skipped } from '../../model/backend-test/checks.ts'
-import { classOfRefusal, obstaclesOf, spreadMs } from '../../model/backend-test/failures.ts'
+import { classOfRefusal, obstaclesOf } from '../../model/backend-test/failures.ts'
 import type { MachineSpec } from '../../model/provision/machine.ts'
 import type { AccessAnswer, BackendCheck, BackendResources, BackendView, LeaseView } from '../../model/wire/index.ts'
 import { descriptorOf } from '../../providers/registry.ts'
@@ -14,10 +15,11 @@ import { holderOf } from '../leasing/box-context.ts'
 import { acquireWithProgress } from '../leasing/create-lease.ts'
 import { underInterrupts } from '../leasing/supervise.ts'
 import { whyCommand } from '../output/lease-text.ts'
+import { messageOf } from '../support/errors.ts'
 import { checkBox } from './checks.ts'
 import { createMachine, listResources } from './create.ts'
 import type { TestRun } from './run.ts'
-import { poll, waitFor } from './wait.ts'
+import { classOfError, TestFailure, waitFor } from './wait.ts'
 
 const pollMs = 5000
 /** The first login waits this long for cloud-init. */
@@ -102,21 +104,45 @@ export const testBox = async (
   return handle
 }
 
+/** Waiting does not help after these outcomes. A cloud's failed call is repeated, unless a protection or a conflict caused it. */
+const endsWait = ({ code, lease }: ReleaseOutcome): boolean =>
+  code !== 'failed' && code !== 'unverified' && lease.cleanup.refusal !== 'denied'
+
+const whyNotDeleted = ({ cleanup }: LeaseView): string => cleanup.error ?? cleanup.heldBy ?? `its state is ${cleanup.state}`
+
+const awaitDeletion = async (run: TestRun, handle: LeaseHandle, signal: AbortSignal): Promise<BackendCheck> => {
+  const { client } = handle.holder
+  const isLocal = run.place === 'local'
+  const { lease, code } = await waitFor(run, {
+    awaited: 'the deletion to be verified',
+    place: run.place,
+    // Each release retries the removal.
+    read: () => handle.release({ box: 'delete', ifInUse: 'release', wait: 'verified', waitMs: isLocal ? undefined : pollMs, signal }),
+    isFinal: (outcome) => isLocal || endsWait(outcome),
+    obstaclesIn: async ({ lease: latest }) => {
+      if (latest.cleanup.refusal === 'denied') return obstaclesOf('permission', whyNotDeleted(latest))
+      // Only a listing has a code for rejected credentials.
+      const listing = latest.cleanup.error === null ? undefined : await listResources(client, latest, signal)
+      return obstaclesOf(listing?.failure, listing?.incomplete ?? '')
+    },
+    limitMs: proofMs(handle.lease.provider),
+    pollMs,
+    signal,
+  })
+  const { refusal } = lease.cleanup
+  if (code !== 'deleted')
+    throw new TestFailure(refusal ? classOfRefusal(refusal) : 'other', `the deletion is not verified: ${whyNotDeleted(lease)}`)
+  const hidden = await readHidden(client, lease)
+  return hidden.length > 0 ? failed(hidden.join('; ')) : ok('the deletion is verified')
+}
+
 export const deleteBox = async (run: TestRun, handle: LeaseHandle): Promise<void> => {
   const { lease, holder } = handle
-  const deleted = await run.step('delete', async (signal) => {
-    const release = (): Promise<ReleaseOutcome> => {
-      run.announce('the deletion to be verified', proofMs(lease.provider))
-      return handle.release({ box: 'delete', ifInUse: 'release', wait: 'verified', signal })
-    }
-    // Each release retries the removal.
-    const patience = { limitMs: run.place === 'cloud' ? spreadMs : 0, pollMs, signal }
-    const removal = poll(release, (outcome) => outcome.lease.cleanup.refusal !== 'denied', patience)
-    const { lease: latest, code } = await run.cli.waiting(run.flags, 'Deleting the box', removal)
-    if (code === 'deleted') return ok('the deletion is verified')
-    const { error, heldBy, state, refusal } = latest.cleanup
-    const why = error ?? heldBy ?? `its state is ${state}`
-    return failed(`the deletion is not verified: ${why}. See ${whyCommand(lease.id)}`, refusal && classOfRefusal(refusal))
-  })
+  const next = `The box may still exist: see ${whyCommand(lease.id)}, and delete it with "leasehold stop ${lease.id}"`
+  const deleted = await run.step('delete', (signal) =>
+    run.cli
+      .waiting(run.flags, 'Deleting the box', awaitDeletion(run, handle, signal))
+      .catch((error: unknown) => failed(`${messageOf(error)}. ${next}`, classOfError(error))),
+  )
   if (deleted.result === 'ok') await run.step('verify', (signal) => awaitListing(run, holder, { lease, expected: 'nothing' }, signal))
 }

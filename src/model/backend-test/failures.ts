@@ -26,7 +26,7 @@ export interface Obstacle {
 }
 
 const remedies: Record<Obstacle['failure'], string> = {
-  permission: 'Grant that permission; "leasehold backend policy" prints the ones that Leasehold needs',
+  permission: "Give the credentials that permission; the provider's guide lists what Leasehold needs",
   credentials: 'The credentials were rejected, so the result is unknown',
   protection: "Undo that at the provider, and exempt Leasehold's machines from the account rule that does it",
   keep_tag: "Remove that tag, and exempt Leasehold's machines from the account rule that adds it",

@@ -122,5 +122,5 @@ export const judgeBackstop = ({ provider, machine, beforeDue, last }: BackstopFa
     const fix = "Exempt Leasehold's instances from the account rule that changes their shutdown behaviour from terminate to stop"
     return failed(`the backstop only stopped ${machine}, so its disk would stay billed. ${fix}`, 'backstop')
   }
-  return ok(`with the coordinator gone, the backstop ended ${machine} (${last.text})`)
+  return ok(`with the coordinator gone, the backstop ${last.kind === 'stopped' ? 'stopped' : 'ended'} ${machine}`)
 }

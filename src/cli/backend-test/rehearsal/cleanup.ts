@@ -1,5 +1,6 @@
 /** Ends a rehearsal: its coordinator deletes its machines by the ordinary paths, and the provider must then show none of their parts. */
 import { releaseLease } from '../../../client/leases.ts'
+import { readHidden } from '../../../leasing/hidden.ts'
 import { unlessAborted } from '../../../lib/deadline.ts'
 import { briefDuration } from '../../../lib/duration.ts'
 import { failed, ok } from '../../../model/backend-test/checks.ts'
@@ -72,13 +73,13 @@ const readRemains = async (rehearsal: Rehearsal, account: Account, { removals, o
     .map(({ name, ref }) => ({ text: `${name}, whose deletion is not verified yet`, obstacles: ofGroups.filter((one) => one.ref === ref) }))
 }
 
-/** Reports what is left after each round, and waits for all that no obstacle blocks. @throws unless nothing is left */
+/** Reports what is left after each round, and waits for all that no obstacle blocks. @returns what was only hidden @throws unless nothing is left */
 const deleteAll = async (
   run: Recorder,
   rehearsal: Rehearsal,
   signal: AbortSignal,
   onRemains: (remains: string[]) => void,
-): Promise<void> => {
+): Promise<string[]> => {
   const account = await accountOf(rehearsal)
   const { provider, timing, place } = account
   const scopePatience = { limitMs: place === 'cloud' ? spreadMs : 0, pollMs: timing.pollMs, signal }
@@ -96,7 +97,9 @@ const deleteAll = async (
     const spared = await sparedBy(client, await sweepNow(client, signal), signal)
     const refused = await retryRefused(rehearsal, signal)
     const { removals } = await client.get<{ removals: RemovalView[] }>('/v1/removals', { signal })
-    for (const { name, reason, stuck } of removals) if (stuck) run.cli.warnOnce(`the deletion of ${name} is stuck: ${reason}`)
+    // A removal stays stuck while the result of a successful retry is verified.
+    for (const { name, reason, stuck, state } of removals)
+      if (stuck && state !== 'verifying') run.cli.warnOnce(`the deletion of ${name} is stuck: ${reason}`)
     const remains = await unlessAborted(readRemains(rehearsal, account, { removals, ofGroups: [...spared, ...refused] }), signal)
     onRemains(remains.map(({ text }) => text))
     return remains
@@ -115,17 +118,20 @@ const deleteAll = async (
   })
   if (remains.length > 0) throw new TestFailure('timeout', `the cleanup did not finish within ${briefDuration(limitMs)}`)
   await account.requireScope(scopePatience)
+  const hidden = await Promise.all(leases.map((lease) => readHidden(client, lease)))
+  return hidden.flat()
 }
 
 /** Closes the rehearsal, and deletes its folder only if nothing is left. @param command repeats the cleanup */
 export const cleanUp = async (run: Recorder, rehearsal: Rehearsal, command: string, signal: AbortSignal): Promise<BackendCheck> => {
   let remains: string[] = []
+  let hidden: string[] = []
   try {
     const attempts = await readAttempts(rehearsal)
     const unverified = attempts.filter(({ outcome }) => outcome !== 'absent')
     remains = [...unverified.flatMap(partsOf).map(nameOf), ...unansweredIn(attempts)]
     if (attempts.length > 0)
-      await deleteAll(run, rehearsal, signal, (latest) => {
+      hidden = await deleteAll(run, rehearsal, signal, (latest) => {
         remains = latest
       })
   } catch (error) {
@@ -135,5 +141,6 @@ export const cleanUp = async (run: Recorder, rehearsal: Rehearsal, command: stri
     return failed(`${messageOf(error)}. ${left}. ${next}`, classOfError(error))
   }
   await rehearsal.close('delete')
+  if (hidden.length > 0) return ok(`nothing is left that Leasehold can delete, but ${hidden.join('; ')}`)
   return ok("none of the test's machines or their parts is left")
 }

@@ -87,7 +87,7 @@ const runSteps = async (run: TestRun, settings: Settings, { provider, config }: 
   const oldEnoughAt = iso(Date.now() + marginMs)
   const steps: [CheckName, string, Step][] = [
     ['orphan', 'making an orphan', makeOrphan],
-    ['timer', 'waiting for the backstop to end a machine', awaitBackstop],
+    ['timer', 'checking the backstop', awaitBackstop],
     ['crash', 'killing the coordinator during a create', crashDuringCreate],
     ['report', `sweeping until the orphan is ${briefDuration(marginMs)} old, at about ${oldEnoughAt}`, reportOrphan],
     ['spare', 'sweeping in delete mode, with a hold', spareHeld],
