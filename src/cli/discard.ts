@@ -61,7 +61,7 @@ export const define = (command: Command, cli: Cli): void => {
     }
     const views = [...shown.values()]
     for (const warning of warningsOf(views)) cli.warn(warning)
-    await confirm(cli, flags, views.map(question).join(',\nand '), 'deleted')
+    await confirm(cli, flags, views.map(question).join(', and '), 'deleted')
     const approved: KeepingView[] = []
     for (const [key, { fingerprint }] of shown) {
       const { body } = await client.call<Answer>('POST', `${pathOf(key)}/discard`, { body: { fingerprint, reason } })

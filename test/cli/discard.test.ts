@@ -23,6 +23,17 @@ it('deletes a labelled box that stop and cleanup leave, after a confirmation', a
   expect(world.machines()).toEqual([])
 })
 
+it('asks about several boxes in one readable sentence', async () => {
+  const world = directWorld()
+  const boxes = [await world.warmup(), await world.warmup()]
+  for (const { id, cloudID } of boxes) {
+    world.cloud.addTags(cloudID, { DoNotDelete: 'true' })
+    await world.run(`stop ${id}`)
+  }
+  const { err } = await world.run(`discard ${boxes[0].id} ${boxes[1].id} --reason copied --yes`)
+  expect(err).toContain(`), and this deletes machine ${boxes[1].cloudID}`)
+})
+
 it.each([
   ['--keep', true],
   ['', false],
