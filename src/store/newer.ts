@@ -46,7 +46,10 @@ export const storedVerdict = (row: FindingRow): Partial<Verdict> => (JSON.parse(
 export const isUnrecorded = (row: FindingRow): boolean =>
   row.state === 'open' && storedVerdict(row).reason === 'contradiction.unknown-ref-of-ours'
 
-/** The open findings of machines that this installation created and this database has no record of. A dismissed one still runs. */
+/**
+ * One open finding for each machine that this installation created and this database has no record of, although every project that sweeps
+ * its account has one. A dismissed one still runs.
+ */
 export const unrecordedMachines = async ({ db }: Session): Promise<FindingRow[]> => {
   const rows = await db
     .selectFrom('findings')
@@ -55,7 +58,8 @@ export const unrecordedMachines = async ({ db }: Session): Promise<FindingRow[]>
     .where('code', '=', 'contradiction')
     .where('has_machine', '=', 1)
     .execute()
-  return rows.filter((row) => isUnrecorded(row))
+  const byMachine = new Map(rows.filter((row) => isUnrecorded(row)).map((row) => [`${row.scope} ${row.target_id}`, row]))
+  return [...byMachine.values()]
 }
 
 /** The backends that no sweep has listed since the adoption that requested it. */

@@ -157,6 +157,16 @@ describe('a machine that is newer than the backup', () => {
     expect([e.exists(box.machine), e.exists(box.member), await reasons(e)]).toEqual([true, true, [newer]])
   })
 
+  it.each([false, true])('is deleted by a discard despite "warmup --keep", unless a part has its own label (%s)', async (isLabelled) => {
+    const e = await simulated()
+    const box = await restored(e, { keep: true }, ({ member }) => isLabelled && e.cloud.addTags(member, { team_keep: 'yes' }))
+    await adopt(e.engine)
+    await discardNow(e, box.machine)
+    await e.sweep(3)
+    await e.pass(10)
+    expect([e.exists(box.machine), e.exists(box.member)]).toEqual([isLabelled, isLabelled])
+  })
+
   it('keeps a disk that was saved from it, and a discard that has expired deletes nothing', async () => {
     const e = await simulated()
     const box = await restored(e, {}, (one) => one.turnFlagOff())
@@ -307,11 +317,15 @@ describe('a group is not recorded', () => {
 
 describe('in an account that two projects share', () => {
   const bea = { name: 'bea', role: 'admin', project: 'other', onlyLease: null }
-  const shared = async () => {
+  const twoProjects = async () => {
     const e = await simulated()
     await createProject(e.engine.context, root, 'other')
     const [{ config }] = await rows(e, 'backends')
     await addBackend(e.engine.context, root, { project: 'other', name: 'cloud', provider: 'simulated', config: JSON.parse(config) })
+    return e
+  }
+  const shared = async () => {
+    const e = await twoProjects()
     const box = await restored(e, hour)
     await adopt(e.engine)
     const [{ project }, ...more] = await rows(e, 'attempts')
@@ -322,6 +336,19 @@ describe('in an account that two projects share', () => {
     }
     return { e, box, sweep, owner: { ...bea, project }, other: { ...bea, project: project === 'other' ? 'default' : 'other' } }
   }
+
+  it('a machine that is not recorded counts once', async () => {
+    const e = await twoProjects()
+    const restore = await backUp(e.store)
+    await rotateKey(e.engine.context, root, { reason: 'scheduled' })
+    await e.box(hour)
+    await e.pass(1)
+    await restore()
+    await adopt(e.engine)
+    expect(await reasons(e)).toHaveLength(2)
+    expect((await status(e)).notCounted).toContain('1 machine that')
+    expect((await hold(e, 'default', root, 'project')).warning).not.toContain('other such machine')
+  })
 
   it('either can hold a newer machine, and neither can discard it alone', async () => {
     const { e, box, owner, other } = await shared()

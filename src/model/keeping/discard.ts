@@ -17,7 +17,8 @@ export interface DiscardPlan {
 
 /**
  * The name of a group covers the signs of all its members, and a resource's id only that resource's. A foreign resource is covered only by
- * its own id. The machine's id also covers the doubt that its parts are newer than a backup.
+ * its own id. If the group is newer than a backup, the machine's id also covers that doubt on its parts, and a label such as `keep=true` that
+ * they share with the machine, because `--keep` sets it on every member.
  * @param nativeId the resource that was named; null if the group was
  */
 export const planDiscard = (facts: KeepingFacts, nativeId: string | null): DiscardPlan => {
@@ -28,10 +29,13 @@ export const planDiscard = (facts: KeepingFacts, nativeId: string | null): Disca
     .flatMap(({ takesAlong = [] }) => takesAlong)
     .filter((id) => members.every((one) => one.resource.nativeId !== id))
   const namesMachine = members.some(({ resource }) => resource.kind === facts.ownerKind && resource.nativeId === nativeId)
+  const isSharedLabel = ({ code, detail }: Sign): boolean =>
+    code === 'possible-keep-label' && shown.some((one) => one.code === code && one.detail === detail && idOfSign(one) === nativeId)
   const isNamed = (sign: Sign): boolean => {
     // That discard ends the rest of the group, and leaves the member.
     if (sign.code === 'attached-elsewhere') return namesMachine || (nativeId === null && members.length > 1)
     if (sign.code === 'newer-than-backup' && namesMachine) return true
+    if (facts.requested.isNewerThanBackup && namesMachine && isSharedLabel(sign)) return true
     return nativeId === null ? !foreignIds.includes(idOfSign(sign) ?? '') : idOfSign(sign) === nativeId
   }
   const wanted = shown.filter((sign) => isDiscardable(sign.code) && isNamed(sign))
