@@ -253,6 +253,7 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
   it('has its origin named to every successor, which keeps the warning unless it returns there', async () => {
     const w = await deployed()
     await w.runOn('pg_db', 1)
+    expect((await w.plan({ postgres: db }))[0]).toContain('pin pg_db to the node that you choose')
     w.fake.take('service', 'pg_db')
     const both = [
       'moved from node host-node2 to node host-node1',
@@ -303,6 +304,18 @@ describe('a plan that restarts a service', { timeout: 120_000 }, () => {
     const reader = { ...db, volumes: ['data:/data:ro'] }
     const w = await deployed({ services: { db: reader } })
     expect(await w.plan({ db: { ...reader, ...next } })).toEqual([mentions('warning', pin)])
+  })
+
+  it.each([
+    ['beside the writer', 2, [mentions('warning', pin)]],
+    ['beside an empty copy', 3, []],
+  ])('advises keeping a reader on its node only if the volume was written there: %s', async (_, node, notes) => {
+    const reader = { ...backup, volumes: ['data:/data:ro'] }
+    const w = await deployed()
+    w.commit({ db, reader })
+    await w.runOn('pg_reader', node)
+    expect(await w.plan({ db, reader: { ...reader, image: 'backup:2' } })).toEqual(notes)
+    expect(await w.plan({ db, reader: { ...reader, deploy: pinned('node.hostname == host-node2').deploy } })).toEqual([])
   })
 })
 

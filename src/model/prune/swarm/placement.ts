@@ -58,7 +58,9 @@ const checkCopiesText = (here: string): string => `check which copy has the data
 const cautionsFor = (group: TakeoverGroup, nodes: readonly PlacementNode[], { places, live, now }: Succession): string[] => {
   const { volume, nodeIds } = group.predecessor
   const others = nodes.filter(({ id }) => !nodeIds.includes(id))
-  const unnamed = others.filter(({ id }) => !moveOf(group.predecessor, now)?.origin.includes(id))
+  const move = moveOf(group.predecessor, now)
+  const where = move ? 'to the node that you choose' : 'there too'
+  const unnamed = others.filter(({ id }) => !move?.origin.includes(id))
   const withCopy = unnamed.filter(({ id }) => places.some((one) => one.volume === volume && one.nodeId === id))
   const replaced = group.predecessorNames.filter((name) => !group.names.includes(name))
   const unpinned = replaced.filter((name) => live.some((spec) => nameIn(spec) === name && admittedNodes(spec, others).length > 0))
@@ -67,7 +69,7 @@ const cautionsFor = (group: TakeoverGroup, nodes: readonly PlacementNode[], { pl
       ? [`node ${withCopy.map(nodeText).join(', ')} has also had that volume, so first check which copy has the data`]
       : []),
     ...(unpinned.length > 0
-      ? [`pin ${namesText(unpinned)} there too, in an earlier commit, or a revert can restart it without the data`]
+      ? [`pin ${namesText(unpinned)} ${where}, in an earlier commit, or a revert can restart it without the data`]
       : []),
   ]
 }

@@ -6,7 +6,7 @@ import { labelOf, nameIn, type LiveTask } from '../diff/observed.ts'
 import type { JsonMap } from '../document.ts'
 import type { Read } from '../sweep/facts.ts'
 import type { PlacementNode } from './constraints.ts'
-import { isGlobal, lastNodesOf, writerOf, writersOf, type LastRun, type Writer } from './last-runs.ts'
+import { isGlobal, lastNodesOf, moveOf, writerOf, writersOf, type LastRun, type Writer } from './last-runs.ts'
 import { namespaceLabel } from './stamp.ts'
 import { reusableMountsOf, type VolumeMount } from './volume-mounts.ts'
 import { startsTasks, writesTo, type ServiceWrite } from './writers.ts'
@@ -65,12 +65,18 @@ const predecessorsOf = (service: JsonMap, successor: Writer, succession: Success
   return [...recent, ...atZero].filter((one) => !one.isRemote)
 }
 
-/** A restart follows the service's own tasks. A service that has never run with the volume has no data to lose. */
-const earlierTasksOf = (service: JsonMap, mount: VolumeMount, { lastRuns, tasksOf }: Succession): Writer[] => {
+/**
+ * A restart follows the service's own tasks. A service has no data to lose if it has never run with the volume, or has only read it on
+ * other nodes than those of its writers.
+ */
+const earlierTasksOf = (service: JsonMap, mount: VolumeMount, { lastRuns, tasksOf, now }: Succession): Writer[] => {
   const writer = writerOf(service, mount)
-  const own = lastRuns.find((one) => one.volume === writer.volume && one.service === writer.service)
+  const runs = lastRuns.filter((one) => one.volume === writer.volume)
+  const own = runs.find((one) => one.service === writer.service)
   const nodeIds = lastNodesOf(writer, tasksOf(writer.service), own)
-  return nodeIds.length === 0 ? [] : [{ ...writer, nodeIds, move: own?.move }]
+  const written = runs.flatMap((one) => [...one.nodeIds, ...(moveOf(one, now)?.origin ?? [])])
+  const readsEmptyCopy = !mount.isWritable && written.length > 0 && !nodeIds.some((id) => written.includes(id))
+  return nodeIds.length === 0 || readsEmptyCopy ? [] : [{ ...writer, nodeIds, move: own?.move }]
 }
 
 const earlierUsersOf = (service: JsonMap, mount: VolumeMount, write: ServiceWrite, succession: Succession): Writer[] => {
