@@ -129,7 +129,8 @@ it.each([
   ['credentials', 'brokered', refusal(401, 'unauthorized')],
   ['permission', 'direct', refusal(403, 'token_readonly')],
 ])('names the class %s and the next step if a %s backend test cannot delete its server', async (failure, mode, answer) => {
-  await setUp(mode)
+  if (mode === 'brokered') await setUp(mode)
+  else await cli(addBackend('hetzner', cloud.settings))
   skipDirectWaits('backend-test/wait.ts')
   let state = 'sound'
   cloud.inject(({ method }) => {
