@@ -25,7 +25,7 @@ const open = async (context, { settings = [], afterLaunch = async () => {}, shut
   proxy.onLaunch = async (launched) => {
     const number = proxy.instances.size
     if (number === 1) await aws.bootGuest(launched)
-    if (number === 2) timer = setTimeout(() => ec2(`${shutdown}-instances --instance-ids ${launched.id}`).catch(() => {}), timerMs)
+    if (number === 2) timer = setTimeout(() => void ec2(`${shutdown}-instances --instance-ids ${launched.id}`).catch(() => {}), timerMs)
     await afterLaunch({ number, proxy, ec2 })
   }
   const computer = computerAt(root, aws.env)

@@ -125,7 +125,6 @@ withGateway('daytona', () => {
     await warmUp()
     const stopped = await box.cli(['stop', id])
     expect(stopped).toMatchObject({ status: 0, out: expect.stringContaining('hid its box'), err: expect.stringContaining('unreachable') })
-    expect(await ok('explain', id)).not.toContain('provider confirmed')
   })
 
   it('reports a copy and a hidden sandbox, and writes the API key nowhere', async () => {

@@ -8,7 +8,6 @@ import { outlooks, undecided } from '../../model/explain/sweep-outlook.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
-import { descriptorOf } from '../../providers/registry.ts'
 import { isNewerThanBackup, type AttemptRow } from '../../store/attempts.ts'
 import { waitsUntil } from '../../store/due.ts'
 import type { CompactedRow } from '../../store/compacted.ts'
@@ -295,9 +294,7 @@ export const concludeOwner = (scene: Scene): Conclusion => {
       return {
         verdict: 'gone',
         reason: null,
-        text: descriptorOf(instance.provider)?.hidesFailedBoxes
-          ? 'The provider no longer shows the box. Its receipt says whether it was deleted or only hidden.'
-          : 'The provider confirmed that the box and its resources are gone.',
+        text: 'The provider no longer shows the box or its resources. The receipt has the proof.',
         heldBack: [],
         outlook: deleted(lease?.id ?? owner.ref, instance.terminated_at),
       }
