@@ -22,9 +22,11 @@ export const define = (command: Command, cli: Cli): void => {
       ? ['The copy is a separate installation, and its fleets are paused. Serve it on another port.']
       : [
           `Removals of existing resources are stopped. ${coordinator === 'stopped' ? 'Start "leasehold serve", and check' : 'Check'} "leasehold list --all" and "leasehold sweep --all-projects".`,
-          'Boxes that are newer than the backup appear only in "leasehold findings", after that sweep.',
+          'Boxes that are newer than the backup appear only in "leasehold findings", after that sweep. Preview what adoption deletes and holds:',
+          '  leasehold admin installation adopt --reason restore',
           'Protect boxes that must stay with "leasehold hold add". If no coordinator uses the original database any more, run:',
           '  leasehold admin installation adopt --original-is-stopped --reason restore',
+          'Then delete the newer boxes that are no longer used with "leasehold discard ID... --reason TEXT".',
           ...(replaced === null ? ['For a test copy beside the original, do not start this one: restore again with --fork.'] : []),
         ]
     const lines = [

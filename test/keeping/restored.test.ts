@@ -1,5 +1,6 @@
 /** Machines that are newer than a restored backup. */
 import { describe, expect, it } from 'vitest'
+import { reviewList } from '../../src/cli/output/review-text.ts'
 import {
   addBackend,
   addHold,
@@ -258,6 +259,21 @@ describe('a machine that is newer than the backup', () => {
 })
 
 describe('a group is not recorded', () => {
+  it('and status advises its manual deletion only after the adoption', async () => {
+    const e = await simulated()
+    const restore = await backUp(e.store)
+    await rotateKey(e.engine.context, root, { reason: 'scheduled' })
+    await e.box(hour)
+    await e.pass(1)
+    await restore()
+    await e.sweep()
+    const before = reviewList((await status(e)).review)
+    expect(before).toMatch(/leasehold discard.*\n +\$ leasehold admin installation adopt --reason TEXT/)
+    expect(before).not.toContain('delete it at the provider')
+    await adopt(e.engine)
+    expect(reviewList((await status(e)).review)).toContain('delete it at the provider')
+  })
+
   it('if its key was made after the backup, and nothing is promised for it', async () => {
     const e = await simulated()
     const restore = await backUp(e.store)

@@ -53,6 +53,12 @@ it('restores into a running coordinator, which deletes nothing until the databas
   await cleanupIs('gone')
 })
 
+it('prints the preview, the adoption and the discard as the next steps', async () => {
+  await cli('backup saved.db')
+  const { stdout } = await cli(`restore saved.db --data ${join(root, 'new')}`)
+  expect(stdout).toMatch(/adopt --reason restore.*adopt --original-is-stopped.*leasehold discard/s)
+})
+
 it('restores on a new machine, with a new admin token', async () => {
   const id = await lease()
   await cli('backup saved.db')

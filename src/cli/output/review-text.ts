@@ -1,6 +1,7 @@
 /** The review queue in `leasehold status`. */
 import { counted } from '../../lib/counted.ts'
 import { briefDuration } from '../../lib/duration.ts'
+import { adoptionPreview } from '../../model/reports/review.ts'
 import type { ReviewQueueView } from '../../model/wire/status.ts'
 import { printable } from './text.ts'
 
@@ -15,9 +16,14 @@ const copyAdvice: readonly string[] = [
   '$ leasehold admin installation fork --reason TEXT',
 ]
 
+const contradictionAdvice = (command: string): string =>
+  command === adoptionPreview
+    ? 'It may still be in use. After a restore, adopt the database, then hold the resource or run "leasehold discard". Preview the adoption:'
+    : 'Check who owns the resource first. If it is unwanted, delete it at the provider; otherwise:'
+
 /** The lines that resolve a finding: its command, with any precondition. */
 const steps = (code: string, command: string): string[] => [
-  ...(code === 'contradiction' ? ['Check who owns the resource first. If it is unwanted, delete it at the provider; otherwise:'] : []),
+  ...(code === 'contradiction' ? [contradictionAdvice(command)] : []),
   `$ ${command}`,
   ...(code === 'elsewhere' || code === 'rewound' ? copyAdvice : []),
 ]

@@ -3,6 +3,7 @@ import { projectFlag } from '../account.ts'
 import { needsManualReview, type FindingCode } from '../codes.ts'
 import type { SweepMode } from '../settings/sweep.ts'
 import { shortPlanId } from '../sweep/limits.ts'
+import { isRewindReason } from '../sweep/own-identity.ts'
 import { keepsRestarting, type Restarts } from '../sweep/restarts.ts'
 
 export interface ReviewFacts {
@@ -16,6 +17,8 @@ export interface ReviewFacts {
   mode: SweepMode
   plan: string | null
   restarts?: Restarts | undefined
+  /** Removals in the target's scope are stopped until this database is adopted or forked. */
+  awaitsAdoption?: boolean
   /** The removal that the finding is about. `fingerprint` is set while it waits for an acknowledgement. */
   removal: { id: string; fingerprint: string | null } | null
 }
@@ -40,9 +43,12 @@ export const waitsForOperator = (
   return code === 'missing' ? untagged > 0 : needsManualReview.has(code)
 }
 
-export const reviewCommand = ({ id, code, project, target, reason, plan, removal }: ReviewFacts): string => {
+export const adoptionPreview = 'leasehold admin installation adopt --reason TEXT'
+
+export const reviewCommand = ({ id, code, project, target, reason, plan, removal, awaitsAdoption }: ReviewFacts): string => {
   const inProject = projectFlag(project ?? 'default')
   if (code === 'elsewhere' || code === 'rewound') return 'leasehold admin installation adopt --original-is-stopped --reason TEXT'
+  if (awaitsAdoption && isRewindReason(reason)) return adoptionPreview
   if (code === 'retained-overdue') return `leasehold stop ${target.id}`
   if (code === 'fleet-held') return `leasehold fleet scale ${target.name} --resume${inProject}`
   if (code === 'counts-implausible') return `leasehold sweep --override ${target.name}${inProject} --reason TEXT`

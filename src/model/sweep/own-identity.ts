@@ -41,9 +41,11 @@ const rewindReasons: readonly VerdictReason[] = [
   'contradiction.newer-epoch',
 ]
 
+export const isRewindReason = (reason: string | null): boolean => rewindReasons.some((one) => one === reason)
+
 /** Whether this group shows that the ledger was rewound. Null for a resource that predates an adoption. */
 export const rewindOf = (reason: VerdictReason, group: Group, own: OwnIdentity): Rewind | null => {
-  if (!rewindReasons.includes(reason)) return null
+  if (!isRewindReason(reason)) return null
   const epochs = group.members.flatMap((member) => {
     const mac = own.verifyMac(member.tags, member.resource.scope)
     return mac.kind === 'valid' ? [mac.epoch] : []

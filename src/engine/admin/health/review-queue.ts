@@ -9,6 +9,7 @@ import type { Restarts } from '../../../model/sweep/restarts.ts'
 import type { ReviewQueueView } from '../../../model/wire/status.ts'
 import { listFindings, type FindingRow } from '../../../store/findings.ts'
 import { removalsByIds } from '../../../store/removals.ts'
+import { everywhere, listStops } from '../../../store/stops.ts'
 import type { Session } from '../../../store/store.ts'
 import type { EngineContext } from '../../context.ts'
 import { providerOfTarget } from '../../explain/verdicts.ts'
@@ -75,9 +76,11 @@ export const readReviewQueue = async (
     session,
     oldest.flatMap(({ removalId }) => removalId ?? []),
   )
+  const stops = await listStops(session)
   const items = oldest.map(({ row, removalId, resources, ...facts }) => {
     const open = removals.find(({ id, state }) => id === removalId && !isOverRemoval(state))
     const removal = open ? { id: open.id, fingerprint: awaitsAcknowledgement(stoppedOf(open)) ? fingerprintOf(open) : null } : null
+    const awaitsAdoption = stops.some(({ scope }) => scope === everywhere || scope === row.scope)
     return {
       findingID: row.id,
       code: row.code,
@@ -86,7 +89,7 @@ export const readReviewQueue = async (
       resources,
       since: iso(row.first_seen_at),
       ageSeconds: Math.max(0, Math.floor((now - row.first_seen_at) / 1000)),
-      command: reviewCommand({ ...facts, removal }),
+      command: reviewCommand({ ...facts, removal, awaitsAdoption }),
     }
   })
   const resources = waiting.reduce((sum, one) => sum + one.resources, 0)
