@@ -123,6 +123,7 @@ describe('a machine that is newer than the backup', () => {
   it.each([true, false])("gets adoption's hold only if its backstop was postponed (%s)", async (isRetained) => {
     const e = await simulated()
     const box = await restored(e, hour, async ({ lease }) => isRetained && (await retain(e, lease)))
+    expect((await previewOf(e.engine)).includes(`holds the newer machines simulated/sim-a/${box.machine} indefinitely`)).toBe(isRetained)
     await adopt(e.engine)
     await e.pass(27 * 60, 180)
     expect([e.exists(box.machine), (await listHolds(e.engine.context, root)).length]).toEqual([isRetained, Number(isRetained)])
@@ -479,6 +480,18 @@ describe('adoption', () => {
     await e.pass(70, 5)
     expect((await e.box({ ...hour, fleet: 'ci' })).lease.instanceID).not.toBe(lease.instanceID)
     expect(e.exists(machine)).toBe(false)
+  })
+
+  it.each([true, false])('names a discarded machine as either held or deleted (held after the backup: %s)', async (isHeld) => {
+    const e = await simulated()
+    const box = await restored(e, hour)
+    await adopt(e.engine)
+    await discardNow(e, box.machine)
+    const restore = await backUp(e.store)
+    if (isHeld) await hold(e, box.machine)
+    await restore()
+    const preview = await previewOf(e.engine)
+    expect([preview.includes(`Adoption holds ${box.machine}`), preview.includes('Sweeps then delete')]).toEqual([isHeld, !isHeld])
   })
 
   it('names the orphans and the remains that it lets be deleted', async () => {

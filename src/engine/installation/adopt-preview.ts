@@ -7,6 +7,7 @@ import { isOpenRemoval } from '../../model/removal/state.ts'
 import { isUnknownGroup, isVerifiable, ownerAndDeadline } from '../../model/sweep/newer.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import type { InstanceRow } from '../../store/instances.ts'
+import { readObstacles } from '../../store/obstacles.ts'
 import { unfinishedRemovals } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -14,6 +15,7 @@ import { readOwnIdentity } from '../identity/own-identity.ts'
 import { readRemovals } from '../remove/load.ts'
 import type { Classified } from '../sweep/classify.ts'
 import { backstopPolicyOf, unenrolledWork } from '../sweep/load.ts'
+import { whyNewerIsHeld } from '../sweep/record-newer.ts'
 import { inspect } from '../sweep/run.ts'
 import { machineText, type AdoptedMachines } from './adopt-machines.ts'
 
@@ -24,15 +26,17 @@ const listingMs = 20_000
 /** What the accounts show now. */
 export interface ListedAccounts {
   newer: string[]
-  /** Those that sweeps in `delete` mode will delete. */
-  orphans: string[]
+  /** The newer machines that get a hold when a sweep records them. */
+  heldNewer: string[]
+  /** The groups that sweeps in `delete` mode will delete, unless adoption holds them. */
+  orphans: Classified[]
   /** The backends that could not be listed completely, each with the reason. */
   gaps: string[]
   /** The epochs in the signed tags of the groups that this database lacks. */
   epochs: number[]
 }
 
-const nothing: ListedAccounts = { newer: [], orphans: [], gaps: [], epochs: [] }
+const nothing: ListedAccounts = { newer: [], heldNewer: [], orphans: [], gaps: [], epochs: [] }
 
 const listAccount = async (context: EngineContext, backend: BackendRow, signal: AbortSignal): Promise<ListedAccounts> => {
   const work = unenrolledWork(context, backend)
@@ -49,9 +53,14 @@ const listAccount = async (context: EngineContext, backend: BackendRow, signal: 
   const { classified, inventory } = listed
   const isComplete = inventory.cells.every(({ state, kind }) => state.kind === 'complete' || kind !== work.provider.ownerKind)
   const deletes = work.settings.mode.value === 'delete'
+  const now = await context.store.now()
+  const { holds } = await context.store.read((session) => readObstacles(session, now))
+  const newer = classified.filter(({ verdict }) => isUnknownGroup(verdict.reason))
+  const recorded = newer.filter(({ group }) => work.settings.mode.value !== 'off' && isVerifiable(group, own))
   return {
-    newer: classified.filter(({ verdict }) => isUnknownGroup(verdict.reason)).map(newerText),
-    orphans: classified.filter(({ verdict }) => deletes && verdict.kind === 'orphan').map(({ target }) => target),
+    newer: newer.map(newerText),
+    heldNewer: recorded.filter((one) => whyNewerIsHeld(work, one, holds) !== null).map(({ target }) => target),
+    orphans: classified.filter(({ verdict }) => deletes && verdict.kind === 'orphan'),
     gaps: isComplete ? [] : gap('the listing was incomplete'),
     epochs: classified.flatMap(({ rewind }) => rewind?.epoch ?? []),
   }
@@ -64,7 +73,8 @@ export const listAccounts = async (context: EngineContext): Promise<ListedAccoun
   const all = await eachBounded(backends, atOnce, (backend) => listAccount(context, backend, signal))
   return {
     newer: [...new Set(all.flatMap(({ newer }) => newer))],
-    orphans: [...new Set(all.flatMap(({ orphans }) => orphans))],
+    heldNewer: [...new Set(all.flatMap(({ heldNewer }) => heldNewer))],
+    orphans: all.flatMap(({ orphans }) => orphans),
     gaps: all.flatMap(({ gaps }) => gaps),
     epochs: [...new Set(all.flatMap(({ epochs }) => epochs))],
   }
@@ -101,21 +111,24 @@ interface Effects extends ListedAccounts {
 }
 
 /** Null if there is nothing to name. */
-export const adoptionText = ({ deleted, orphans, held, heldBoxes, newer, gaps }: Effects): string | null => {
+export const adoptionText = ({ deleted, orphans, held, heldBoxes, newer, heldNewer, gaps }: Effects): string | null => {
   const sentence = (before: string, names: readonly string[], after = ''): string[] =>
     names.length === 0 ? [] : [`${before} ${names.join(', ')}${after}.`]
   const heldTexts = held.map(({ machine, why }) => `${machineText(machine)}, because ${why}`)
   const boxNames = heldBoxes.map(({ name }) => name)
+  const heldRefs = new Set<string | null>(held.map(({ machine }) => machine.attempt.ref))
+  const unheld = new Set(orphans.filter(({ group }) => !heldRefs.has(group.ref)).map(({ target }) => target))
   const sentences = [
     ...sentence('Adoption deletes', deleted),
-    ...sentence('Sweeps then delete the orphans', orphans, ', once their quarantine has ended'),
+    ...sentence('Sweeps then delete the orphans', [...unheld], ', once their quarantine has ended'),
     ...sentence('Adoption holds', heldTexts, '; see "leasehold hold list"'),
     ...sentence('Adoption holds the pool boxes', boxNames, ' for 24 hours; those without a live lease are then wiped or deleted'),
     ...sentence(
       'Newer than the backup, and not deleted without "leasehold discard":',
       newer,
-      '. Their backstops keep running; see "leasehold findings"',
+      '. Their backstops keep running unless they are held; see "leasehold findings"',
     ),
+    ...sentence('Adoption holds the newer machines', heldNewer, ' indefinitely, because their backstops were postponed'),
     ...sentence('Newer machines may be missing here, because these backends could not be listed:', gaps),
   ]
   return sentences.length === 0 ? null : sentences.join(' ')

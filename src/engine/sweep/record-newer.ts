@@ -3,7 +3,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { redact } from '../../lib/redact.ts'
 import type { Ref, ScopeId } from '../../model/ids.ts'
 import { parseMac } from '../../model/labels/mac.ts'
-import { holdAmong } from '../../model/removal/blocks.ts'
+import { holdAmong, type HoldFacts } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { leader } from '../../model/sweep/group.ts'
 import { completeCell } from '../../model/sweep/inventory.ts'
@@ -49,14 +49,13 @@ const attemptFor = (tx: Tx, { backend, provider, config }: SweepWork, { group }:
   }
 }
 
-const holdIfPostponed = async (tx: Tx, { backend, provider }: SweepWork, { group, target }: Classified): Promise<void> => {
+/** Why a newer group gets adoption's hold when it is recorded; null if it does not. */
+export const whyNewerIsHeld = ({ provider }: SweepWork, { group }: Classified, holds: readonly HoldFacts[]): string | null => {
   const deadline = group.owner?.backstopAt
-  if (deadline === undefined || provider.rearm === undefined || !wasPostponed(group.owner, backstopPolicyOf(provider))) return
+  if (deadline === undefined || provider.rearm === undefined || !wasPostponed(group.owner, backstopPolicyOf(provider))) return null
   const resourceKeys = group.members.map(({ resource }) => resourceKey(provider.name, resource.location, resource.nativeId))
-  const { holds } = await readObstacles(tx, tx.now)
-  if (holdAmong(holds, { resourceKeys, instanceId: null, leaseId: null, project: null, scope: null })) return
-  const why = `its backstop is set for ${iso(deadline)}, later than its tags imply`
-  await holdAsPossiblyKept(tx, { type: 'resource', id: target, name: target }, backend.project, why)
+  if (holdAmong(holds, { resourceKeys, instanceId: null, leaseId: null, project: null, scope: null })) return null
+  return `its backstop is set for ${iso(deadline)}, later than its tags imply`
 }
 
 /** @returns whether the verdicts are outdated, because this sweep or another project's has recorded a group */
@@ -75,10 +74,12 @@ export const recordNewer = async (context: EngineContext, lock: RowLock, work: S
     const wanted = unknown
       .filter(({ verdict, group }) => shouldRecord(verdict.reason, group, own))
       .toSorted((a, b) => Number(b.group.owner !== null) - Number(a.group.owner !== null))
+    const { holds } = await readObstacles(tx, tx.now)
     for (const one of wanted) {
       const { labels, name } = leader(one.group)
       const isNew = await insertNewerAttempt(tx, redact(labels?.['slug'] ?? name), attemptFor(tx, work, one, own))
-      if (isNew) await holdIfPostponed(tx, work, one)
+      const why = isNew ? whyNewerIsHeld(work, one, holds) : null
+      if (why !== null) await holdAsPossiblyKept(tx, { type: 'resource', id: one.target, name: one.target }, work.backend.project, why)
     }
     return wanted.length > 0
   })
