@@ -150,6 +150,20 @@ describe('a machine that is newer than the backup', () => {
     expect([servers.size, await reasons(e)]).toEqual([1, expect.arrayContaining(['contradiction.another-identity'])])
   })
 
+  it('has the name that "machines" shows in a discard and in its refusal', async () => {
+    const e = await simulated()
+    const box = await restored(e)
+    await adopt(e.engine)
+    const [{ name }] = await machines(e)
+    const { id } = await hold(e, box.machine)
+    const refusal = await discardNow(e, box.machine).catch(({ message }) => message)
+    expect(refusal).toContain(`${name} is kept`)
+    expect(refusal).not.toContain('in_')
+    await removeHold(e.engine.context, root, id)
+    expect((await discardNow(e, box.member)).name).toBe(`simulated/sim-a/${box.member}`)
+    expect((await discardNow(e, box.machine)).name).toBe(name)
+  })
+
   it('needs a discard of its machine, and one of a part is not enough', async () => {
     const e = await simulated()
     const box = await restored(e)

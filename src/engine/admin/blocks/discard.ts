@@ -74,6 +74,12 @@ const resolveGroup = async (context: EngineContext, actor: Actor, key: string): 
   )
 }
 
+/** Lists show a group that is newer than a backup only by its resources, so this is the named one, or else the first. */
+const nameOf = ({ attempt, lease, target: { resourceKeys } }: Watched, nativeId: string | null): string => {
+  if (!isNewerThanBackup(attempt)) return lease?.id ?? attempt.instance_id
+  return resourceKeys.find((key) => nativeId === null || key.endsWith(`/${nativeId}`)) ?? resourceKeys[0] ?? attempt.instance_id
+}
+
 const signView = (sign: Sign, discardable: boolean): SignView => ({
   code: sign.code,
   text: redact(signText(sign)),
@@ -99,7 +105,7 @@ const readSigns = async (
   const { attempt, lease, standing } = group
   const keeping = await readKeeping(context, { ...group, readsProtection: true, isDiscarding: true }, signal)
   if ('error' in keeping) throw new LeaseholdError('backend_unavailable', `could not read ${attempt.ref} at its provider: ${keeping.error}`)
-  const name = lease?.id ?? attempt.instance_id
+  const name = nameOf(group, nativeId)
   const resources = keeping.members.map(({ resource }) => resource)
   if (disputedId !== undefined && [...resources, ...(group.known ?? [])].every((one) => one.nativeId !== disputedId))
     throw new LeaseholdError(
@@ -111,7 +117,7 @@ const readSigns = async (
   const conflicts = mayWaive(group) ? ownership.firm : ownership.problems
   const lost = mayWaive(group) ? ownership.waivable : []
   const waived = lost.filter(({ member }) => nativeId === null || member.resource.nativeId === nativeId)
-  const waive = `delete it with "leasehold discard ${name} --reason TEXT"`
+  const waive = `delete it with "leasehold discard ${lease?.id ?? attempt.instance_id} --reason TEXT"`
   const keys = [...covered.map(signKey), ...waiverKeys(waived)]
   // The answer may name a resource for the next discard.
   await context.store.write((tx) => recordKeptIds(tx, attempt, [...covered, ...firm, ...remaining]))
@@ -152,12 +158,13 @@ export const getKeeping = async (context: EngineContext, actor: Actor, key: stri
 }
 
 /** No tag names the project of a box that is newer than a backup, so in a shared account it may be another project's. */
-const requireEveryOwner = async ({ store }: EngineContext, actor: Actor, { attempt }: Watched): Promise<void> => {
+const requireEveryOwner = async ({ store }: EngineContext, actor: Actor, { group, nativeId }: Subject): Promise<void> => {
+  const { attempt } = group
   if (actor.project === null || !isNewerThanBackup(attempt)) return
   if (projectsSharing(await store.read((session) => listBackends(session, null)), attempt).length === 0) return
   throw new LeaseholdError(
     'forbidden',
-    `${attempt.instance_id} is newer than the restored backup, and may belong to another project of its account; discard it with a token for all projects`,
+    `${nameOf(group, nativeId)} is newer than the restored backup, and may belong to another project of its account; discard it with a token for all projects`,
   )
 }
 
@@ -181,7 +188,7 @@ export const discardKept = async (
   const { attempt, lease, removal } = group
   if (lease && !removal && isInUse(group))
     throw new LeaseholdError('bad_request', `lease ${lease.id} still has this box; end it first with "leasehold stop ${lease.id}"`)
-  await requireEveryOwner(context, actor, group)
+  await requireEveryOwner(context, actor, subject)
   const { keys, view } = await readSigns(context, subject, signal)
   const refusal = discardRefusal(view)
   if (refusal !== null) throw new LeaseholdError('bad_request', refusal)
