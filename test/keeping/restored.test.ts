@@ -15,6 +15,7 @@ import {
   removeHold,
   rotateKey,
 } from '../../src/engine/admin/index.ts'
+import { explainKey } from '../../src/engine/explain/index.ts'
 import { listMachines } from '../../src/engine/explain/machines.ts'
 import { withAws } from '../support/aws/suite.ts'
 import { adopt, backUp, previewOf } from '../support/backup.ts'
@@ -118,6 +119,20 @@ describe('a machine that is newer than the backup', () => {
     await removeHold(e.engine.context, root, id)
     await e.pass(28 * 60, 240)
     expect(e.exists(box.machine)).toBe(false)
+  })
+
+  it('is explained without its old backstop while it is held, and ends by a discard', async () => {
+    const e = await simulated()
+    const box = await restored(e, hour)
+    await adopt(e.engine)
+    const old = `backstop at ${deadlineOf(e, box)}`
+    const explained = async () => JSON.stringify(await explainKey(e.engine.context, root, box.machine, never))
+    expect(await explained()).toContain(old)
+    await hold(e, box.machine)
+    expect(await explained()).not.toContain(old)
+    expect((await machines(e))[0].endedBy).toBe('"leasehold discard" (blocked by: hold)')
+    reportOnly(e)
+    expect((await machines(e))[0].endedBy).toBe('manual deletion (blocked by: hold)')
   })
 
   it.each([true, false])("gets adoption's hold only if its backstop was postponed (%s)", async (isRetained) => {

@@ -243,13 +243,14 @@ const enderNames: Record<End['by'], string> = {
 }
 
 /** The first end in a few words, for a table. */
-const briefText = ({ ends, standing, blockedBy }: Forecast, now: number): string => {
+const briefText = ({ ends, standing, blockedBy, next }: Forecast, now: number): string => {
   const end = toldEnds(ends).find(({ condition }) => condition !== 'coordinator-down')
   const blocks = (end?.blockedBy ?? blockedBy)
     .filter(({ until }) => until === null)
     .map(({ kind }) => (kind === 'sign' ? 'keep label or protection' : kind))
   const blocked = blocks.length === 0 ? '' : ` (blocked by: ${[...new Set(blocks)].join(', ')})`
-  if (end === undefined) return `${(standing && standingBriefs[standing]) ?? 'manual deletion'}${blocked}`
+  const byOperator = next.some(({ discards }) => discards) ? '"leasehold discard"' : 'manual deletion'
+  if (end === undefined) return `${(standing && standingBriefs[standing]) ?? byOperator}${blocked}`
   if (end.condition === 'refusal-ends') return `a retry of its refused deletion${blocked}`
   if (end.dependsOn !== null) return `${enderNames[end.by]}, if ${end.dependsOn}${blocked}`
   const name = end.condition === 'create-fails' ? 'a failed create, or expiry' : enderNames[end.by]

@@ -206,13 +206,15 @@ const endOf = (cause: Cause, shared: readonly Blocker[]): End => {
   }
 }
 
+export const postponesBackstop = ({ kind, leavesBackstop }: Blocker): boolean => (kind === 'hold' || kind === 'freeze') && !leavesBackstop
+
 const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]): Cause[] => {
   if (backstop === undefined) return []
   const { at, onlyStops, restoredAt = at, originalAt = at, postponedTo = at } = backstop
   const timer = { dueAt: Math.min(at, restoredAt), latest: Math.max(at, backstop.latestAt ?? at) + firesWithinMs, onlyStops }
   // The coordinator moves no backstop while its database could be a copy.
   const moves = backstop.moves && blocks.every(({ kind }) => kind !== 'stop')
-  const postponing = blocks.filter(({ kind, leavesBackstop }) => (kind === 'hold' || kind === 'freeze') && !leavesBackstop)
+  const postponing = blocks.filter(postponesBackstop)
   const postponedUntil = backstop.isPostponed ? Infinity : endOfBlocks(postponing)
   const isPostponed = moves && postponedUntil > -Infinity
   const isTooLate = ends.some(({ latest }) => latest !== null && (isPostponed || latest <= timer.dueAt))

@@ -1,7 +1,7 @@
 /** Explains a sweep's verdict: the outlook, the evidence as a tree, and what blocks deletion. */
 import { counted } from '../../lib/counted.ts'
 import { briefDuration } from '../../lib/duration.ts'
-import type { Blocker, Outlook } from './forecast.ts'
+import { postponesBackstop, type Blocker, type Outlook } from './forecast.ts'
 import { modeBlocks, verdictOutlook, willRestartQuarantine, type ExplainInput } from './sweep-outlook.ts'
 import type { Fact } from '../sweep/evidence.ts'
 import { shortPlanId } from '../sweep/limits.ts'
@@ -98,10 +98,14 @@ export const explain = (input: ExplainInput): Explanation => {
   const children = input.quarantine === null ? facts : [...facts, quarantineNode(input.quarantine, input)]
   const blocks = input.stops?.length ? input.stops : input.stoppedBy === null ? [] : [{ what: input.stoppedBy, until: null }]
   const hasHoldEnded = verdict.reason === 'protected.hold' && input.stops?.every(({ kind }) => kind !== 'hold') === true
-  const text = hasHoldEnded ? 'A hold protected the resource at the last sweep, and has ended since.' : (verdict.text ?? reason.text)
+  const isNewer = verdict.reason === 'protected.newer-than-backup'
+  // The sweep's text for a newer machine names the backstop as listed then, which a hold or freeze may have postponed since.
+  const isOutdated = isNewer && input.stops?.some(postponesBackstop) === true
+  const verdictText = isOutdated ? reason.text : (verdict.text ?? reason.text)
+  const text = hasHoldEnded ? 'A hold protected the resource at the last sweep, and has ended since.' : verdictText
   const isSign = verdict.reason === 'protected.keep' || verdict.reason === 'protected.provider'
   const causes = blockersOf(input, blocks).map((one): Blocker => (isSign ? { ...one, kind: 'sign' } : one))
-  const listsBlocks = isSign || verdict.kind === 'settling' || verdict.reason === 'protected.newer-than-backup'
+  const listsBlocks = isSign || verdict.kind === 'settling' || isNewer
   const heldBack = listsBlocks ? [...blocks, ...causes] : causes
   return {
     subject: input.subject,

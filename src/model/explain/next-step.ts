@@ -9,6 +9,8 @@ export interface Step {
   holds?: true
   /** The command abandons the deletion, which is an alternative to lifting its blocks. */
   abandons?: true
+  /** The command approves a deletion that nothing else starts. */
+  discards?: true
 }
 
 export const step = (words: string, text: string): Step => ({ command: `leasehold ${words}`, text })

@@ -180,7 +180,7 @@ const newerOutlook = ({ verdict, target, mode, manual }: ExplainInput): Outlook 
     'delete it, once its owner no longer uses it',
   )
   const byHand = advice(`Sweep mode "${mode}" deletes nothing. Once it is unused, delete it at the provider${manual ? `: ${manual}` : '.'}`)
-  return { standing: 'needs-review', next: [holdStep(target, 'keep it'), mode === 'delete' ? discard : byHand] }
+  return { standing: 'needs-review', next: [holdStep(target, 'keep it'), mode === 'delete' ? { ...discard, discards: true } : byHand] }
 }
 
 /** An incomplete listing does not end a quarantine, so the next complete one may delete the resource. */
