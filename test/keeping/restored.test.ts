@@ -1,5 +1,6 @@
 /** Machines that are newer than a restored backup. */
 import { describe, expect, it } from 'vitest'
+import { reviewList } from '../../src/cli/output/review-text.ts'
 import {
   addBackend,
   addHold,
@@ -14,6 +15,7 @@ import {
   removeHold,
   rotateKey,
 } from '../../src/engine/admin/index.ts'
+import { explainKey } from '../../src/engine/explain/index.ts'
 import { listMachines } from '../../src/engine/explain/machines.ts'
 import { withAws } from '../support/aws/suite.ts'
 import { adopt, backUp, previewOf } from '../support/backup.ts'
@@ -119,9 +121,24 @@ describe('a machine that is newer than the backup', () => {
     expect(e.exists(box.machine)).toBe(false)
   })
 
+  it('is explained without its old backstop while it is held, and ends by a discard', async () => {
+    const e = await simulated()
+    const box = await restored(e, hour)
+    await adopt(e.engine)
+    const old = `backstop at ${deadlineOf(e, box)}`
+    const explained = async () => JSON.stringify(await explainKey(e.engine.context, root, box.machine, never))
+    expect(await explained()).toContain(old)
+    await hold(e, box.machine)
+    expect(await explained()).not.toContain(old)
+    expect((await machines(e))[0].endedBy).toBe('"leasehold discard" (blocked by: hold)')
+    reportOnly(e)
+    expect((await machines(e))[0].endedBy).toBe('manual deletion (blocked by: hold)')
+  })
+
   it.each([true, false])("gets adoption's hold only if its backstop was postponed (%s)", async (isRetained) => {
     const e = await simulated()
     const box = await restored(e, hour, async ({ lease }) => isRetained && (await retain(e, lease)))
+    expect((await previewOf(e.engine)).includes(`holds the newer machines simulated/sim-a/${box.machine} indefinitely`)).toBe(isRetained)
     await adopt(e.engine)
     await e.pass(27 * 60, 180)
     expect([e.exists(box.machine), (await listHolds(e.engine.context, root)).length]).toEqual([isRetained, Number(isRetained)])
@@ -146,6 +163,20 @@ describe('a machine that is newer than the backup', () => {
     servers.set(old.id + 500, { ...old, id: old.id + 500, public_net: { ...old.public_net, ipv4: null, ipv6: null } })
     await e.sweep(4)
     expect([servers.size, await reasons(e)]).toEqual([1, expect.arrayContaining(['contradiction.another-identity'])])
+  })
+
+  it('has the name that "machines" shows in a discard and in its refusal', async () => {
+    const e = await simulated()
+    const box = await restored(e)
+    await adopt(e.engine)
+    const [{ name }] = await machines(e)
+    const { id } = await hold(e, box.machine)
+    const refusal = await discardNow(e, box.machine).catch(({ message }) => message)
+    expect(refusal).toContain(`${name} is kept`)
+    expect(refusal).not.toContain('in_')
+    await removeHold(e.engine.context, root, id)
+    expect((await discardNow(e, box.member)).name).toBe(`simulated/sim-a/${box.member}`)
+    expect((await discardNow(e, box.machine)).name).toBe(name)
   })
 
   it('needs a discard of its machine, and one of a part is not enough', async () => {
@@ -258,6 +289,21 @@ describe('a machine that is newer than the backup', () => {
 })
 
 describe('a group is not recorded', () => {
+  it('and status advises its manual deletion only after the adoption', async () => {
+    const e = await simulated()
+    const restore = await backUp(e.store)
+    await rotateKey(e.engine.context, root, { reason: 'scheduled' })
+    await e.box(hour)
+    await e.pass(1)
+    await restore()
+    await e.sweep()
+    const before = reviewList((await status(e)).review)
+    expect(before).toMatch(/leasehold discard.*\n +\$ leasehold admin installation adopt --reason TEXT/)
+    expect(before).not.toContain('delete it at the provider')
+    await adopt(e.engine)
+    expect(reviewList((await status(e)).review)).toContain('delete it at the provider')
+  })
+
   it('if its key was made after the backup, and nothing is promised for it', async () => {
     const e = await simulated()
     const restore = await backUp(e.store)
@@ -463,6 +509,18 @@ describe('adoption', () => {
     await e.pass(70, 5)
     expect((await e.box({ ...hour, fleet: 'ci' })).lease.instanceID).not.toBe(lease.instanceID)
     expect(e.exists(machine)).toBe(false)
+  })
+
+  it.each([true, false])('names a discarded machine as either held or deleted (held after the backup: %s)', async (isHeld) => {
+    const e = await simulated()
+    const box = await restored(e, hour)
+    await adopt(e.engine)
+    await discardNow(e, box.machine)
+    const restore = await backUp(e.store)
+    if (isHeld) await hold(e, box.machine)
+    await restore()
+    const preview = await previewOf(e.engine)
+    expect([preview.includes(`Adoption holds ${box.machine}`), preview.includes('Sweeps then delete')]).toEqual([isHeld, !isHeld])
   })
 
   it('names the orphans and the remains that it lets be deleted', async () => {
