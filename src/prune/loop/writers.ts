@@ -6,7 +6,8 @@ import { newestOf } from '../../model/prune/history.ts'
 import { readManifest } from '../../model/prune/manifest.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import type { DroppedServices, Refusal } from '../../model/prune/swarm/dropped.ts'
-import { moveWarnings, placementProblems, type MoveWarning } from '../../model/prune/swarm/placement.ts'
+import type { LastRun } from '../../model/prune/swarm/last-runs.ts'
+import { droppedMoveText, moveWarnings, placementProblems, type MoveWarning } from '../../model/prune/swarm/placement.ts'
 import { servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import { sharingOf } from '../../model/prune/swarm/sharing.ts'
 import { uidLabel } from '../../model/prune/swarm/stamp.ts'
@@ -35,6 +36,7 @@ import { placesOn } from '../../store/prune/volumes.ts'
 import type { Store } from '../../store/store.ts'
 import type { Observation } from '../apply/observe.ts'
 import type { ReleaseRecords } from '../records/read.ts'
+import { droppedMovesOf, volumesUsedBy } from '../volumes/dropped-moves.ts'
 import { nodesOn } from '../volumes/nodes.ts'
 import { applicationBehind } from './ownership.ts'
 import type { Rendered } from './render.ts'
@@ -130,13 +132,21 @@ interface DeclaredService extends ServiceWrite {
   service: JsonMap
 }
 
-const checkPlacement = (declared: readonly DeclaredService[], succession: Succession): Omit<WriterReport, 'waits'> => {
+/** @param droppedMoves each gets a warning, unless a message about a successor already names it */
+const checkPlacement = (
+  declared: readonly DeclaredService[],
+  droppedMoves: readonly LastRun[],
+  succession: Succession,
+): Omit<WriterReport, 'waits'> => {
   const moves = declared.flatMap(({ service }) => moveWarnings(service, succession))
   const takeovers = declared.flatMap((one) => takeoversBy(one.service, one, succession))
   const problems = placementProblems(takeovers, succession)
   const warnings = problems.filter(({ severity }) => severity === 'warning')
   const refusals = problems.filter(({ severity }) => severity === 'refusal')
-  return { moves, refusals: refusals.map(({ text }) => ({ text })), warnings: [...moves, ...warnings].map(({ text }) => text) }
+  const isTakenOver = (run: LastRun): boolean =>
+    takeovers.some(({ predecessor }) => predecessor.service === run.service && predecessor.volume === run.volume)
+  const dropped = droppedMoves.filter((run) => !isTakenOver(run)).map((run) => ({ text: droppedMoveText(run, succession) }))
+  return { moves, refusals: refusals.map(({ text }) => ({ text })), warnings: [...moves, ...dropped, ...warnings].map(({ text }) => text) }
 }
 
 export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: WriterInput): WriterReport => {
@@ -150,7 +160,9 @@ export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: 
     .flatMap(({ id }) => services.list.find(({ ID }) => ID === id) ?? [])
     .flatMap(({ Spec }) => anonymousVolumeWarnings(Spec))
   const users = (objects.services as unknown as JsonMap[]).filter((service) => reusableMountsOf(service).length > 0)
-  if (users.length === 0) return { ...report, warnings: anonymous }
+  const records = input.records.find(({ release }) => release === objects.release)
+  const droppedMoves = records && locations ? droppedMovesOf(records, objects.services, services, locations) : []
+  if (users.length === 0 && droppedMoves.length === 0) return { ...report, warnings: anonymous }
 
   const written = servicesToWrite(objects, plan).map(({ Name }) => Name)
   const declared = users.map((service): DeclaredService => {
@@ -158,8 +170,7 @@ export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: 
     return { service, isWritten: written.includes(name), restarts: restarting.some((one) => one.name === name) }
   })
   const swarm = { services: services.list, tasks: observation.tasks.ok ? observation.tasks.list : [] }
-  const records = input.records.find(({ release }) => release === objects.release)
-  const placement = locations ? checkPlacement(declared, successionOf(locations, records, swarm, input)) : report
+  const placement = locations ? checkPlacement(declared, droppedMoves, successionOf(locations, records, swarm, input)) : report
   const overlaps = declared.flatMap((one) => {
     const found = overlapsOf(one.service, one, swarm, (live) => standingOf(live, input))
     return found.map((overlap) => ({ ...overlap, ...one, declared: declarationsOf(records, nameIn(one.service), overlap.other) }))
@@ -178,10 +189,12 @@ export const planWithVolumeNodes = async <Plan>(
   plan: (locations?: VolumeLocations) => Promise<Plan>,
   { store, signal, rendered }: { store: Store; signal: AbortSignal; rendered: Rendered },
   { swarm, clusterId }: SwarmPlace,
-  { records }: Snapshot,
+  { records, observation }: Snapshot,
 ): Promise<Plan> => {
   const declared = rendered.releases.flatMap(({ objects }) => objects.services as unknown as JsonMap[])
-  const volumes = declared.flatMap(reusableMountsOf).map(({ name }) => name)
+  const recorded = records.kind === 'read' ? records.records.releases : []
+  const own = recorded.filter(({ release }) => rendered.releases.some(({ objects }) => objects.release === release))
+  const volumes = [...declared.flatMap(reusableMountsOf).map(({ name }) => name), ...volumesUsedBy(own, observation.objects.services)]
   if (volumes.length === 0) return plan()
   const lastRuns = await store.read((session) => lastRunsOn(session, clusterId, volumes))
   const now = await store.now()
@@ -193,7 +206,7 @@ export const planWithVolumeNodes = async <Plan>(
   const first = await plan({ lastRuns, now, places: [], nodes: noteNeed })
   if (!needsNodes) return first
   const nodes = await nodesOn({ swarm, signal })
-  const uids = records.kind === 'read' ? records.records.releases.map(({ uid }) => uid) : []
+  const uids = recorded.map(({ uid }) => uid)
   const places = await store.read((session) => placesOn(session, clusterId, uids))
   return plan({ lastRuns, now, places, nodes: () => nodes })
 }

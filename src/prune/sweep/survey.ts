@@ -10,7 +10,9 @@ import type { JsonMap } from '../../model/prune/document.ts'
 import { newestOf } from '../../model/prune/history.ts'
 import { applicationOf } from '../../model/prune/owner.ts'
 import { placeKey } from '../../model/prune/places.ts'
+import { droppedMoveText } from '../../model/prune/swarm/placement.ts'
 import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
+import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
 import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { departed, stampForSweep, type Candidate, type OwnedRelease, type SparedRelease } from '../../model/prune/sweep/departed.ts'
 import { known, listedKinds, type ByKind, type RunningObject } from '../../model/prune/sweep/facts.ts'
@@ -34,6 +36,7 @@ import { namesIn, specUses } from '../../model/prune/sweep/wanted.ts'
 import type { Observation } from '../apply/observe.ts'
 import { applicationBehind } from '../loop/ownership.ts'
 import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/read.ts'
+import { droppedMovesOf } from '../volumes/dropped-moves.ts'
 import type { Sweep, SweepParts } from './context.ts'
 import { isDisposable, sameName, type Declaration } from './declarations.ts'
 import { externalsOf, factsOf, runningOf } from './object-facts.ts'
@@ -60,6 +63,7 @@ export interface SurveyInput {
   /** The cancelled removals of the Swarm's releases. */
   withdrawn: readonly PruneRemoval[]
   appSetChanged: boolean
+  locations: VolumeLocations
 }
 
 /** The controller's own stack: from the setting, or from the task whose container this process runs in. */
@@ -115,6 +119,9 @@ const anonymousVolumeNotes = ({ name, spec }: Found['objects'][number]): string[
     ? []
     : [`service ${name} loses the data in its anonymous volumes (${paths}) when scaled to zero or deleted, even without volume pruning`]
 }
+
+const moveNotes = ({ observation, locations }: SurveyInput, records: ReleaseRecords, declared: readonly { Name: string }[]): string[] =>
+  droppedMovesOf(records, declared, observation.objects.services, locations).map((run) => droppedMoveText(run, locations))
 
 /** A disposable release needs only the apply, whatever the health of the others. A removal that blocks the apply cannot wait for it. */
 const progressFor = (
@@ -254,6 +261,7 @@ const wholeRelease = (
   const notes = [
     ...left.map((name) => `network ${name} is kept: the release used it as an external network, so it may be shared`),
     ...volumesLeft.map(volumeLeftNote),
+    ...moveNotes(input, records, []),
   ]
   return unitOf(sweep, input, {
     ...candidate,
@@ -296,7 +304,11 @@ const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declarati
   const volumes = volumesOf(records)
     .filter((name) => !wanted.volumes.some((one) => one.Name === name))
     .map((name) => ({ name, why: 'volumes are deleted only with their entire release' }))
-  const notes = [...unexpected.map(({ object, why }) => `${objectText(object)} is kept: ${why}`), ...volumes.map(volumeLeftNote)]
+  const notes = [
+    ...unexpected.map(({ object, why }) => `${objectText(object)} is kept: ${why}`),
+    ...volumes.map(volumeLeftNote),
+    ...moveNotes(input, records, wanted.services),
+  ]
   const mode = policy.pruneResources ? 'delete' : 'report'
   return {
     rule: 'undeclared',

@@ -100,8 +100,9 @@ describe('the successor of a deleted service', { timeout: 120_000 }, () => {
     await w.runOn('pg_backup', 3)
     expect(await w.notes()).toEqual([mentions('pg_backup started on node host-node3', pin)])
     for (const name of ['pg_db', 'pg_backup']) w.fake.take('service', name)
-    expect(await w.plan({ postgres: pinned('node.labels.Disk == ssd') })).toEqual([])
-    expect(await w.plan({ postgres: db })).toEqual([mentions('refused', pin)])
+    const sidecarCopy = mentions('warning', 'pg_backup moved')
+    expect(await w.plan({ postgres: pinned('node.labels.Disk == ssd') })).toEqual([sidecarCopy])
+    expect(await w.plan({ postgres: db })).toEqual([mentions('refused', pin), sidecarCopy])
   })
 
   it('is refused once for each volume when a database is split off with its sidecar', async () => {
@@ -270,6 +271,23 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     expect(await w.notes()).toEqual([])
   })
 
+  it.each([
+    ['with its volume', {}],
+    ['beside a sidecar that stays', { backup }],
+  ])('has its origin named by the plan, the status and the prune when it is dropped %s', async (_, rest) => {
+    const w = await deployed({ services: { db, ...rest } })
+    await w.runOn('pg_db', 3)
+    const moved = mentions('pg_db moved from node host-node2 to node host-node3', 'check which copy')
+    expect(await w.plan({ web: { image: 'web:1' }, ...rest })).toEqual([moved])
+    await w.pass()
+    expect([await w.notes(), (await w.sweep()).items[0].notes]).toEqual([[moved], expect.arrayContaining([moved])])
+    w.fake.take('service', 'pg_db')
+    await w.pass()
+    expect([await w.notes(), (await w.sweep()).items[0].why]).toEqual([[moved], moved])
+    await w.pass(1, 30 * day)
+    expect(JSON.stringify([await w.notes(), await w.sweep()])).not.toContain('moved from')
+  })
+
   it('has its origin named first when its release is pruned and declared again', async () => {
     const w = await deployed()
     w.fake.nodes = 3
@@ -362,6 +380,19 @@ describe('an adopted service with a volume', { timeout: 120_000 }, () => {
     w.commit({ db: { ...db, image: 'postgres:18' } })
     await w.pass()
     expect(w.template().ContainerSpec.Mounts[0].VolumeOptions.Labels).toMatchObject({ 'leasehold.uid': uid })
+  })
+
+  it('has its move named where the deletion of its volume needs approval', async () => {
+    const w = await adopting({ db })
+    await w.approve()
+    w.fake.nodes = 3
+    await w.restart({ pruneVolumes: true })
+    await w.runOn('hand_db', 1)
+    w.declare()
+    await w.pass(3)
+    const moved = mentions('hand_db moved from node host-node2 to node host-node1', 'delete volume hand_data')
+    const item = (await w.sweep()).items.find(({ release }) => release === 'hand')
+    expect(item).toMatchObject({ why: mentions('needs approval'), notes: [moved] })
   })
 
   it('runs again if it is a job, and the plan says so', async () => {

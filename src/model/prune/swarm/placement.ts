@@ -179,6 +179,16 @@ const moveText = (service: JsonMap, run: MoveWarning['run'], locations: VolumeLo
   ].join('; ')
 }
 
+/** The note for the recorded move of a service that is no longer declared, and so has no constraints to change. */
+export const droppedMoveText = (run: LastRun, locations: VolumeLocations): string => {
+  const listed = locations.nodes()
+  const nodes = listed.read ? listed.value : []
+  const there = nodeNames(run.move?.origin ?? [], nodes, locations)
+  const here = nodeNames(run.nodeIds, nodes, locations)
+  const copies = run.isExternal ? 'has a copy on each if it is local' : 'has a copy on each'
+  return `service ${run.service} moved from node ${there} to node ${here}: before you reuse or delete volume ${run.volume}, which ${copies}, ${checkCopiesText(here)}`
+}
+
 /** The recorded moves of a declared service. An automated sync applies a plan at once, so these warnings stay in the status. */
 export const moveWarnings = (service: JsonMap, locations: VolumeLocations): MoveWarning[] => {
   if (isGlobal(service)) return []

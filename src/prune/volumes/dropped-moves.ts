@@ -1,0 +1,29 @@
+/** Finds the recorded moves of the services that a release no longer declares, for its plan and its prune notes. */
+import { labelOf, nameIn, type Listing, type LiveObject } from '../../model/prune/diff/observed.ts'
+import { moveOf, type LastRun } from '../../model/prune/swarm/last-runs.ts'
+import { uidLabel } from '../../model/prune/swarm/stamp.ts'
+import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
+import { writableMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
+import { claimsOf, type ReleaseRecords } from '../records/read.ts'
+
+/** The volumes that the releases claim or that their live services write to, which may be external. */
+export const volumesUsedBy = (releases: readonly ReleaseRecords[], services: Listing<LiveObject>): string[] => {
+  const uids = new Set<string | null>(releases.map(({ uid }) => uid))
+  const own = (services.ok ? services.list : []).filter(({ Spec }) => uids.has(labelOf(Spec, uidLabel)))
+  const claimed = releases.flatMap(claimsOf).filter(({ kind }) => kind === 'volume')
+  return [...claimed, ...own.flatMap(({ Spec }) => writableMountsOf(Spec))].map(({ name }) => name)
+}
+
+/** A deleted service counts for the release that claims its volume. */
+export const droppedMovesOf = (
+  records: ReleaseRecords,
+  declared: readonly { Name: string }[],
+  services: Listing<LiveObject>,
+  { lastRuns, now }: VolumeLocations,
+): LastRun[] =>
+  lastRuns.filter((run) => {
+    if (moveOf(run, now) === undefined || declared.some(({ Name }) => Name === run.service) || !services.ok) return false
+    const live = services.list.find(({ Spec }) => nameIn(Spec) === run.service)
+    if (live !== undefined) return labelOf(live.Spec, uidLabel) === records.uid
+    return claimsOf(records).some(({ kind, name }) => kind === 'volume' && name === run.volume)
+  })
