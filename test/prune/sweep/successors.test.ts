@@ -223,6 +223,35 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     expect([await w.notes(), await w.moveEvents()]).toEqual([notes, notes.length])
   })
 
+  /** Both start in one commit, so each has its own copy and neither has moved. */
+  const apart = async (sidecar) => {
+    const w = await deployed({ services: { web: { image: 'web:1' } } })
+    w.commit({ db, backup: sidecar })
+    await w.runOn('pg_backup', 3)
+    expect(await w.notes()).toEqual([])
+    return w
+  }
+
+  it.each([
+    ['a job', { mode: 'replicated-job' }],
+    ['a sidecar', {}],
+  ])('is not %s that is pinned beside its database', async (_, deploy) => {
+    const w = await apart({ ...backup, deploy })
+    const twoCopies = expect.stringMatching(/^warning: .*host-node3, but pg_db uses the copy on node host-node2[^"]*$/)
+    expect(await w.plan({ db, backup: { ...backup, image: 'backup:2', deploy } })).toEqual([twoCopies])
+    const beside = { ...backup, deploy: { ...deploy, ...pinned('node.hostname == host-node2').deploy } }
+    expect(await w.plan({ db, backup: beside })).toEqual([twoCopies])
+    await w.pass()
+    await w.runOn('pg_backup', 2)
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[], 0])
+  })
+
+  it('is reported if Swarm moves it to the copy of its sidecar', async () => {
+    const w = await apart(backup)
+    await w.runOn('pg_db', 3)
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[movedTo(3)], 1])
+  })
+
   it('is told to activate its drained node, without which a pinned task cannot start', async () => {
     const w = await deployed()
     w.wire.nodes[1].Spec.Availability = 'drain'

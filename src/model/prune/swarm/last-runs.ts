@@ -4,8 +4,9 @@ import { valueAt, type JsonMap } from '../document.ts'
 import { isUp } from '../health.ts'
 import { repositoryOf } from '../image.ts'
 import { roleOf } from '../role.ts'
+import { namesNode } from './constraints.ts'
 import { reusableMountsOf, writableMountsOf, type VolumeMount } from './volume-mounts.ts'
-import type { SwarmServices } from './writers.ts'
+import { startsTasks, type SwarmServices } from './writers.ts'
 
 /** How long a move is reported, in ms. After that, the new node counts as the one with the data. */
 export const moveReportMs = 30 * 86_400_000
@@ -71,6 +72,17 @@ export const lastNodesOf = ({ service, volume }: Writer, all: readonly LiveTask[
   return [...new Set(last.map((one) => one.nodeId))].toSorted()
 }
 
+/** The other servers of the volume that are not scaled to zero and have not moved. */
+export const partnersOf = (writer: Writer, runs: readonly LastRun[], live: readonly JsonMap[], now: number): LastRun[] =>
+  runs
+    .filter((one) => one.volume === writer.volume && one.service !== writer.service)
+    .filter((one) => live.some((spec) => nameIn(spec) === one.service && startsTasks(spec)))
+    .filter((one) => !one.isTask && moveOf(one, now) === undefined)
+
+/** A job or a pinned service beside a partner uses the intended copy. An unpinned server may be a database on its sidecar's empty one. */
+const joinsPartner = (spec: JsonMap, run: Writer, partners: readonly LastRun[]): boolean =>
+  (run.isTask || namesNode(spec)) && partners.some((one) => runsOnAny(run, one.nodeIds))
+
 /**
  * A service has moved if it runs on none of the nodes where it last wrote to the volume or, if it is new, where the volume's other servers
  * did. A recorded move keeps its origin through later moves and renames, so that the data is never looked for in an empty copy.
@@ -100,14 +112,16 @@ export const lastRunChanges = (
   const changes: LastRunChanges = { changed: [], superseded: [] }
   const tasksOf = Map.groupBy(tasks, (one) => one.serviceId)
   const runsOn = Map.groupBy(recorded, (one) => one.volume)
-  const liveNames = new Set(services.map(({ Spec }) => nameIn(Spec)))
+  const live = services.map(({ Spec }) => Spec)
+  const liveNames = new Set(live.map(nameIn))
   for (const { ID, Spec } of tracked)
     for (const writer of writersOf(Spec)) {
       const runs = runsOn.get(writer.volume) ?? []
       const before = runs.find((one) => one.serviceId === ID)
       const run: LastRun = { ...writer, serviceId: ID, nodeIds: lastNodesOf(writer, tasksOf.get(ID) ?? [], before) }
       if (run.nodeIds.length === 0) continue
-      if (!writer.isRemote && !isGlobal(Spec)) run.move = nextMove(run, runs, now)
+      const hasJoined = joinsPartner(Spec, run, partnersOf(writer, runs, live, now))
+      if (!writer.isRemote && !isGlobal(Spec) && !hasJoined) run.move = nextMove(run, runs, now)
       if (JSON.stringify(run) === JSON.stringify(before)) continue
       changes.changed.push({ run, replaces: runs.find((one) => one.service === run.service) })
       if (before !== undefined) continue

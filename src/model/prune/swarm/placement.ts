@@ -4,7 +4,7 @@ import { nameIn } from '../diff/observed.ts'
 import { valueAt, type JsonMap } from '../document.ts'
 import { nodeText } from '../sweep/facts.ts'
 import { admittedNodes, constraintsFor, namesNode, type PlacementNode } from './constraints.ts'
-import { isGlobal, moveOf, moveReportMs, writersOf, type LastRun, type Move } from './last-runs.ts'
+import { isGlobal, moveOf, moveReportMs, partnersOf, writersOf, type LastRun, type Move } from './last-runs.ts'
 import type { Succession, Takeover, VolumeLocations } from './successors.ts'
 import { namesText, servicesText } from './writer-text.ts'
 
@@ -83,6 +83,16 @@ const takeoverText = (group: TakeoverGroup): string => {
   return `${servicesText(names)} ${names.length === 1 ? 'takes' : 'take'} over volume ${predecessor.volume} from ${from}`
 }
 
+/** Null unless a restarting service's partners all use other copies. Either copy may be the empty one, so the text advises no node. */
+const separateCopiesText = (group: TakeoverGroup, nodes: readonly PlacementNode[], succession: Succession): string | null => {
+  const { predecessor } = group
+  const partners = partnersOf(predecessor, succession.lastRuns, succession.live, succession.now)
+  const ids = [...new Set(partners.flatMap((one) => one.nodeIds))]
+  if (!isReturn(group) || ids.length === 0 || ids.some((id) => predecessor.nodeIds.includes(id))) return null
+  const users = `${namesText(partners.map((one) => one.service))} ${partners.length === 1 ? 'uses' : 'use'}`
+  return `${users} the copy on node ${nodeNames(ids, nodes, succession)}: check which copy has the data, and pin these services to its node`
+}
+
 /** Compares the constraints with the nodes on which the predecessor last ran. Null if they admit no other node. */
 const problemWithLastNodes = (group: TakeoverGroup, nodes: readonly PlacementNode[], succession: Succession): PlacementProblem | null => {
   const { service, predecessor } = group
@@ -100,6 +110,8 @@ const problemWithLastNodes = (group: TakeoverGroup, nodes: readonly PlacementNod
   const admitted = admittedNodes(service, nodes)
   const pin = pinText(group, withData, nodes)
   if (predecessor.isExternal) return warn(`${lastRun}: if that external volume is local, ${pin}`)
+  const separateCopies = separateCopiesText(group, nodes, succession)
+  if (separateCopies !== null) return warn(`${lastRun}, but ${separateCopies}`)
   if (admitted.length === 1 && namesNode(service))
     return warn(`${lastRun}, but is pinned to node ${admitted.map(nodeText).join()}: unless you have copied the data there, ${pin}`)
   const risk = admitted.length === 0 ? 'its constraints admit no node' : 'could start on another node without the data'
