@@ -97,12 +97,20 @@ const planShown = (specHash: string, planned: CurrentPlan): Partial<Shown> => {
 
 const unknown: Pick<Shown, 'sync' | 'health' | 'drift'> = { sync: 'unknown', health: 'unknown', drift: 'unknown' }
 
+const withVolumeWarnings = (releases: Shown['releases'], { parts }: PlannedApplication): Shown['releases'] =>
+  releases.map((one) => {
+    const part = parts.find(({ entry }) => entry.name === one.release)
+    if (part === undefined) return one
+    const others = one.notes.filter(({ topic }) => topic !== 'volume')
+    return { ...one, notes: [...others, ...part.notes.filter(({ topic }) => topic === 'volume')] }
+  })
+
 /** The status to show when planning failed. */
 const failedShown = (shown: Shown, planned: PlannedApplication | null, resolved: string | null): Shown => ({
   ...shown,
   ...unknown,
-  // The last rendered commit still gives the health and drift of what is running.
-  ...(planned !== null && { health: planned.health, drift: planned.drift }),
+  // The last rendered commit still gives the health, drift and volume warnings of what is running.
+  ...(planned !== null && { health: planned.health, drift: planned.drift, releases: withVolumeWarnings(shown.releases, planned) }),
   waitsForPerson: false,
   // A resolved commit shows whether the last plan is still valid.
   resolved,

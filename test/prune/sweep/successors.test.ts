@@ -198,6 +198,15 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     expect([await w.notes(), await w.moveEvents()]).toEqual([[], 2])
   })
 
+  it('is reported while the commit is broken, until it returns', async () => {
+    const w = await deployed()
+    w.repo.commit({ 'pg.yml': 'services: [' })
+    await w.runOn('pg_db', 1)
+    expect([(await w.shown()).sync, await w.notes(), await w.moveEvents()]).toEqual(['unknown', [movedTo(1)], 1])
+    await w.runOn('pg_db', 2)
+    expect(await w.notes()).toEqual([])
+  })
+
   it('is reported although its sidecar stays, for 30 days', async () => {
     const w = await deployed()
     w.commit({ db, backup })
