@@ -100,8 +100,9 @@ describe('the successor of a deleted service', { timeout: 120_000 }, () => {
     await w.runOn('pg_backup', 3)
     expect(await w.notes()).toEqual([mentions('pg_backup started on node host-node3', pin)])
     for (const name of ['pg_db', 'pg_backup']) w.fake.take('service', name)
-    expect(await w.plan({ postgres: pinned('node.labels.Disk == ssd') })).toEqual([])
-    expect(await w.plan({ postgres: db })).toEqual([mentions('refused', pin)])
+    const sidecarCopy = mentions('warning', 'pg_backup moved')
+    expect(await w.plan({ postgres: pinned('node.labels.Disk == ssd') })).toEqual([sidecarCopy])
+    expect(await w.plan({ postgres: db })).toEqual([mentions('refused', pin), sidecarCopy])
   })
 
   it('is refused once for each volume when a database is split off with its sidecar', async () => {
@@ -197,6 +198,15 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     expect([await w.notes(), await w.moveEvents()]).toEqual([[], 2])
   })
 
+  it('is reported while the commit is broken, until it returns', async () => {
+    const w = await deployed()
+    w.repo.commit({ 'pg.yml': 'services: [' })
+    await w.runOn('pg_db', 1)
+    expect([(await w.shown()).sync, await w.notes(), await w.moveEvents()]).toEqual(['unknown', [movedTo(1)], 1])
+    await w.runOn('pg_db', 2)
+    expect(await w.notes()).toEqual([])
+  })
+
   it('is reported although its sidecar stays, for 30 days', async () => {
     const w = await deployed()
     w.commit({ db, backup })
@@ -220,6 +230,35 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     const w = await deployed(options)
     for (const nodes of steps) await w.runOn('pg_db', ...nodes)
     expect([await w.notes(), await w.moveEvents()]).toEqual([notes, notes.length])
+  })
+
+  /** Both start in one commit, so each has its own copy and neither has moved. */
+  const apart = async (sidecar) => {
+    const w = await deployed({ services: { web: { image: 'web:1' } } })
+    w.commit({ db, backup: sidecar })
+    await w.runOn('pg_backup', 3)
+    expect(await w.notes()).toEqual([])
+    return w
+  }
+
+  it.each([
+    ['a job', { mode: 'replicated-job' }],
+    ['a sidecar', {}],
+  ])('is not %s that is pinned beside its database', async (_, deploy) => {
+    const w = await apart({ ...backup, deploy })
+    const twoCopies = expect.stringMatching(/^warning: .*host-node3, but pg_db uses the copy on node host-node2[^"]*$/)
+    expect(await w.plan({ db, backup: { ...backup, image: 'backup:2', deploy } })).toEqual([twoCopies])
+    const beside = { ...backup, deploy: { ...deploy, ...pinned('node.hostname == host-node2').deploy } }
+    expect(await w.plan({ db, backup: beside })).toEqual([twoCopies])
+    await w.pass()
+    await w.runOn('pg_backup', 2)
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[], 0])
+  })
+
+  it('is reported if Swarm moves it to the copy of its sidecar', async () => {
+    const w = await apart(backup)
+    await w.runOn('pg_db', 3)
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[movedTo(3)], 1])
   })
 
   it('is told to activate its drained node, without which a pinned task cannot start', async () => {
@@ -268,6 +307,23 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     expect([await w.notes(), await w.moveEvents()]).toEqual([[mentions('pg_postgres started on node host-node1', '== host-node2')], 1])
     await w.runOn('pg_postgres', 2)
     expect(await w.notes()).toEqual([])
+  })
+
+  it.each([
+    ['with its volume', {}],
+    ['beside a sidecar that stays', { backup }],
+  ])('has its origin named by the plan, the status and the prune when it is dropped %s', async (_, rest) => {
+    const w = await deployed({ services: { db, ...rest } })
+    await w.runOn('pg_db', 3)
+    const moved = mentions('pg_db moved from node host-node2 to node host-node3', 'check which copy')
+    expect(await w.plan({ web: { image: 'web:1' }, ...rest })).toEqual([moved])
+    await w.pass()
+    expect([await w.notes(), (await w.sweep()).items[0].notes]).toEqual([[moved], expect.arrayContaining([moved])])
+    w.fake.take('service', 'pg_db')
+    await w.pass()
+    expect([await w.notes(), (await w.sweep()).items[0].why]).toEqual([[moved], moved])
+    await w.pass(1, 30 * day)
+    expect(JSON.stringify([await w.notes(), await w.sweep()])).not.toContain('moved from')
   })
 
   it('has its origin named first when its release is pruned and declared again', async () => {
@@ -362,6 +418,19 @@ describe('an adopted service with a volume', { timeout: 120_000 }, () => {
     w.commit({ db: { ...db, image: 'postgres:18' } })
     await w.pass()
     expect(w.template().ContainerSpec.Mounts[0].VolumeOptions.Labels).toMatchObject({ 'leasehold.uid': uid })
+  })
+
+  it('has its move named where the deletion of its volume needs approval', async () => {
+    const w = await adopting({ db })
+    await w.approve()
+    w.fake.nodes = 3
+    await w.restart({ pruneVolumes: true })
+    await w.runOn('hand_db', 1)
+    w.declare()
+    await w.pass(3)
+    const moved = mentions('hand_db moved from node host-node2 to node host-node1', 'delete volume hand_data')
+    const item = (await w.sweep()).items.find(({ release }) => release === 'hand')
+    expect(item).toMatchObject({ why: mentions('needs approval'), notes: [moved] })
   })
 
   it('runs again if it is a job, and the plan says so', async () => {
