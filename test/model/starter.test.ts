@@ -175,3 +175,11 @@ it.each([
   expect(plan(texts).install.run.split('\n').at(-1)).toBe(install)
   expect(plainCommandsOf((path) => texts[path] ?? null).install).toBe(`npx --yes ${install.replace('yarn', program)}`)
 })
+
+it.each([
+  ['db:reset:test', 'complete'],
+  ['test:db:seed', 'complete'],
+  ['test:db', 'partial'],
+])('with a further script %s, the draft is %s', (name, verdict) => {
+  expect(plan({ 'package.json': manifest({ test: 'jest', [name]: 'node scripts/db.js' }) }).verdict).toBe(verdict)
+})

@@ -102,6 +102,7 @@ export const testScript = (
     (one) =>
       /(^|[:_-])(test|e2e|integration)/.test(one) &&
       !/watch|cov|debug|update|lint|build|clean|^(start|prepare|serve|setup)|[:_-](ui|open|dev|headed|report|setup|install)$/.test(one) &&
+      !/^db[:_-]\w+[:_-]|(^|[:_-])(reset|seed|migrate)([:_-]|$)/.test(one) &&
       one !== name &&
       !(isUsable && called.has(one)),
   )
