@@ -9,7 +9,7 @@ import { examples, withConnection, withJson } from './support/options.ts'
 export const define = (command: Command, cli: Cli): void => {
   command
     .description(
-      'Stop the command that "leasehold run --detach" started: send SIGTERM to its process group, and SIGKILL after 10 s. The lease and ' +
+      'Stop the command that "leasehold run --detach" started: send SIGTERM to it and to what it left running, and SIGKILL after 10 s. The lease and ' +
         'the output stay; "leasehold stop" releases the lease.',
     )
     .argument('<id|slug>')

@@ -12,9 +12,10 @@ import { readServiceLog } from '../box/services.ts'
 import { withStoppedShell } from '../box/stopped-copy.ts'
 import { replacedWarning } from '../box/transfer/report.ts'
 import { leasePath } from '../client/leases.ts'
-import type { JobBox } from '../leasing/collect.ts'
+import { thenDelete, type JobBox } from '../leasing/collect.ts'
 import { attachLease, type LeaseHandle } from '../leasing/handle.ts'
 import { runningSource } from '../leasing/run/return.ts'
+import { warnBeforeTtl } from '../leasing/ttl-warning.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { copyAdvice } from '../model/lease/stopped.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
@@ -119,14 +120,14 @@ const printExisting = async (cli: Cli, flags: Flags, lease: LeaseView, part: Det
 const reportState = (
   cli: Cli,
   flags: Flags,
-  { id }: LeaseView,
+  lease: LeaseView,
   { program, job, state, ended, filesReplaced }: DetachedResult,
   whyLost: string,
 ): void => {
   if (filesReplaced) cli.warn(replacedWarning)
   const name = job ?? program
   const lost = `${name} left no exit status, because ${whyLost}`
-  if (state === 'lost' && endsJob(flags)) throw new CliError(`${lost}. ${copyAdvice(id)}, then delete the box with "leasehold stop ${id}"`)
+  if (state === 'lost' && endsJob(flags)) throw new CliError(`${lost}. ${copyAdvice(lease.id)}${thenDelete(lease)}`)
   if (state === 'lost' && flags['follow']) throw new CliError(lost)
   if (state === 'lost') return cli.warn(lost)
   if (flags['follow']) cli.exitCode = ended?.exitStatus ?? exitCodes.runFailed
@@ -154,7 +155,7 @@ const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }
 const runningJob = (cli: Cli, flags: Flags, box: UsedBox): JobBox => ({
   handle: box.handle,
   signal: box.signal,
-  follow: () => printLogs(cli, flags, box),
+  follow: () => printLogs(cli, flags, box).finally(flags['follow'] ? warnBeforeTtl(box.handle) : undefined),
   inspect: () => inspectDetached(box.connection, box.signal),
   source: (subfolder) => runningSource(box.connection, subfolder, box.signal),
 })
@@ -183,6 +184,8 @@ const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: A
         commandID: part.id,
         subfolder: subfolderOf(workingFolder, part.folder),
         hasOtherRun: false,
+        leftRunning: [],
+        beganAt: '',
         overwritten: part.overwritten,
       }),
     source: (subfolder) => ({

@@ -9,6 +9,7 @@ import { copyUnsavedAdvice } from '../box/tree/unsaved-edits.ts'
 import { isCopiedWith, unsavedOf } from '../box/unsaved.ts'
 import { decideEnd, type EndFacts, type EndOfUse } from '../model/lease/end-of-use.ts'
 import { pathsToDownload, type Unsaved } from '../model/repo/unsaved.ts'
+import type { LeaseView } from '../model/wire/index.ts'
 import { isHeld } from './explanation.ts'
 import { type LeaseHandle, usability } from './handle.ts'
 import type { DownloadOptions } from './run/options.ts'
@@ -29,6 +30,8 @@ export interface JobBox {
 export interface Collected {
   job: DetachedResult
   downloaded: Downloaded
+  /** The job's processes that still ran when the download began. */
+  leftRunning: string[]
 }
 
 const requireSameJob = async (box: JobBox, job: DetachedResult): Promise<Inspection> => {
@@ -37,9 +40,13 @@ const requireSameJob = async (box: JobBox, job: DetachedResult): Promise<Inspect
   throw new BoxError('script_failed', `${job.job ?? job.program} was replaced by another detached command`)
 }
 
+/** Ends advice to save a box's files. A reused box stays for later runs, and may have a database. */
+export const thenDelete = ({ id, reuse }: LeaseView): string =>
+  reuse === undefined ? `, then delete the box with "leasehold stop ${id}"` : ''
+
 /** The paths count as unsaved from the start, so that neither a killed client nor a second one loses them. */
 export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'missing'> | null): Promise<Collected> => {
-  if (wanted === null) return { job: await box.follow(), downloaded: { state: 'not-wanted' } }
+  if (wanted === null) return { job: await box.follow(), downloaded: { state: 'not-wanted' }, leftRunning: [] }
   const { holder, lease } = box.handle
   const { subfolder } = await box.inspect()
   // This keeps a sync from replacing the job's files between its end and the download.
@@ -48,21 +55,23 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
   const entry = holder.claims.read(lease.id).kind === 'claim' ? await unsavedOf(holder, lease).open(unsaved) : undefined
   try {
     const job = await box.follow()
-    const { overwritten } = await requireSameJob(box, job)
+    const { overwritten, leftRunning, beganAt } = await requireSameJob(box, job)
+    if (leftRunning.length > 0)
+      holder.reporter.warn(`${job.job ?? job.program} has left ${someOf(leftRunning)} running, so the downloaded files may be incomplete`)
     const missing = job.ended?.exitStatus === 0 ? 'fail' : 'name-absent'
-    const source = box.source(subfolder)
+    const source = { ...box.source(subfolder), since: beganAt }
     const downloaded = await downloadResults(holder, source, { ...wanted, missing })
     const { downloads, absent = [] } = downloadLeftovers(downloaded, wanted.paths)
     unsaved = downloads.length === 0 ? null : { kind: 'download', paths: below(subfolder, downloads), absent: below(subfolder, absent) }
     const isWanted = isCopiedWith(holder, source.box, below(subfolder, wanted.paths))
     const stale = overwritten.filter(({ path }) => isWanted(path))
-    if (stale.length === 0) return { job, downloaded }
+    if (stale.length === 0) return { job, downloaded, leftRunning }
     const archives = [...new Set(stale.map(({ archive }) => archive))]
     unsaved = { kind: 'download', paths: [...below(subfolder, downloads), ...archives], absent: below(subfolder, absent) }
     throw new BoxError(
       'transfer_failed',
       `a sync replaced ${someOf([...new Set(stale.map(({ path }) => path))])} after the command began, so the download may have the synced version. ` +
-        `The box has archives of the earlier files. ${copyUnsavedAdvice(lease.id, archives)}, then delete the box with "leasehold stop ${lease.id}"`,
+        `The box has archives of the earlier files. ${copyUnsavedAdvice(lease.id, archives)}${thenDelete(lease)}`,
     )
   } finally {
     entry?.close(unsaved)
@@ -73,29 +82,38 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
 export const otherResults = ({ holder, lease }: LeaseHandle): Unsaved[] =>
   holder.claims.unsavedResults(lease.id).filter((result) => result.kind !== 'download' || pathsToDownload(result).length > 0)
 
+/** `leftRunning`: the job's processes that ran when the download began, or else those that run now. */
+type BoxState = Pick<EndFacts, 'box'> & Pick<Collected, 'leftRunning'>
+
 /** The box is asked last, to keep the time between its answer and the release short. */
-const boxState = async (box: JobBox, job: DetachedResult): Promise<EndFacts['box']> => {
+const readBoxState = async (box: JobBox, collected: Collected): Promise<BoxState> => {
   const { holder, lease } = box.handle
-  if (usability(box.handle) === 'retained') return 'retained'
-  if (await isHeld(holder, lease.id)) return 'held'
+  if (usability(box.handle) === 'retained') return { box: 'retained', leftRunning: [] }
+  if (await isHeld(holder, lease.id)) return { box: 'held', leftRunning: [] }
+  if (collected.leftRunning.length > 0) return { box: 'busy', leftRunning: collected.leftRunning }
   const record = unsavedOf(holder, lease)
   const isSavingElsewhere = (await record.abandoned()).length < record.list().length
-  const { hasOtherRun } = await requireSameJob(box, job)
+  const { hasOtherRun, leftRunning } = await requireSameJob(box, collected.job)
   const isStartingAnother = holder.claims.resultFacts(lease.id).detached === 'unread'
-  return hasOtherRun || isStartingAnother || isSavingElsewhere ? 'busy' : 'usable'
+  const isBusy = hasOtherRun || isStartingAnother || isSavingElsewhere || leftRunning.length > 0
+  return { box: isBusy ? 'busy' : 'usable', leftRunning }
 }
 
 /** The user has named the lease, so it counts as the job's own unless it has a reuse name. @throws if the command was replaced */
-export const decideJobEnd = async (box: JobBox, { job, downloaded }: Collected): Promise<EndOfUse> => {
+export const decideJobEnd = async (box: JobBox, collected: Collected): Promise<EndOfUse & Pick<Collected, 'leftRunning'>> => {
   const { handle, signal } = box
+  const { job, downloaded } = collected
   // The lease may have been retained or kept during the wait.
   handle.lease = await getLease(handle.holder.client, handle.lease.id, undefined, signal)
-  return decideEnd({
+  const state: BoxState =
+    downloaded.state === 'failed' ? { box: 'usable', leftRunning: collected.leftRunning } : await readBoxState(box, collected)
+  const end = decideEnd({
     isOwn: handle.lease.reuse === undefined,
-    box: downloaded.state === 'failed' ? 'usable' : await boxState(box, job),
+    box: state.box,
     command: job.ended?.exitStatus === 0 ? 'succeeded' : 'failed',
     results: downloaded.state === 'failed' || otherResults(handle).length > 0 ? 'unsaved' : 'saved',
     keep: handle.lease.keep ? 'always' : 'never',
     isCi: false,
   })
+  return { ...end, leftRunning: state.leftRunning }
 }

@@ -7,7 +7,7 @@ import { modes, openComputer, slow } from '../modes/world.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
 import { rowsOfTier, tier } from '../support/tiers.ts'
 import { boxAt, inProcess } from './boxes/box.ts'
-import { detachJob, instantFailure, mishaps } from './boxes/long-job.ts'
+import { backgroundWriter, detachJob, instantFailure, mishaps } from './boxes/long-job.ts'
 
 describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mode) => {
   const open = async () => {
@@ -16,6 +16,36 @@ describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mo
   }
 
   it('is released after an instant failure', async () => instantFailure(await open(), []))
+  it('stays while a process that it has started runs', async () => backgroundWriter(await open(), []))
+
+  it('is released in spite of a process that has left its session and keeps its output open', async () => {
+    const job = await detachJob(await open(), [], `setsid sh -c 'touch left; exec sleep 600' & until [ -e left ]; do sleep 0.1; done`)
+    expect(await job.collect()).toMatchObject({ status: 0, err: expect.stringContaining('released lease') })
+  })
+
+  it('neither counts nor signals a later session that has the id of its own', async () => {
+    const box = await open()
+    const job = await detachJob(box, [], 'true')
+    await job.ok(`logs ${job.id} --follow`)
+    const findPidFile = `export file=$(find ${box.root} -path '*/.leasehold-${job.id}/pid'); [ -s "$file" ] || exit`
+    const later = 'sleep 600 & read -r _ boot < $file; echo "$$ $boot" > $file; touch reused; wait'
+    const script = `${findPidFile}; setsid sh -c '${later}' > /dev/null 2>&1 & until [ -e reused ]; do sleep 0.1; done`
+    await job.ok(`run --id ${job.id} -- sh -c`, script)
+    expect((await job.ok(`kill ${job.id}`)).out).toContain('had already ended')
+    expect(await job.collect()).toMatchObject({ status: 0, err: expect.stringContaining('released lease') })
+  })
+
+  it('warns of a download that an earlier job wrote, and advises no stop of a reused box', async () => {
+    const box = await open()
+    const first = await detachJob(box, ['--reuse=dev'], 'echo 1 > model; sleep 0.1')
+    expect(first.started.err).toContain(`"leasehold kill ${first.id}"`)
+    expect(first.started.err).not.toMatch(/release the lease with/)
+    const download = () => first.ok(`logs ${first.id} --follow --download model --download-to ${first.saved}`)
+    expect((await download()).err).not.toContain('did not write')
+    await detachJob(box, ['--reuse=dev'], 'true')
+    expect((await download()).err).toContain('did not write')
+  })
+
   it.runIf(tier === 'release')('is released only after its end, with all results saved', async () => mishaps(await open(), []))
 
   it('stays after a success without the path, and is released by the printed advice', async () => {

@@ -112,6 +112,7 @@ const callers = {
     ],
   },
   "`stop --reuse .`, for the work tree's other boxes": { steps: [[0, twice('stop --reuse .'), [...lasting, ...unsaved, 'unread']]] },
+  '`logs --stop`': { needsShell: true, steps: [[0, eachBox(({ cli }, id) => cli(`logs ${id} --follow --stop`)), all]] },
   '`release()`': { needsShell: true, steps: [[0, fromLibrary('release'), blocked]] },
   'The end of `run`, disposal and rollback': {
     needsShell: true,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { boxAt } from '../cli/boxes/box.ts'
-import { instantFailure, mishaps } from '../cli/boxes/long-job.ts'
+import { backgroundWriter, instantFailure, mishaps } from '../cli/boxes/long-job.ts'
 import { awsCli, withAws } from '../support/aws/suite.ts'
 import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
 import { awsWithGuest } from '../support/guest/aws.ts'
@@ -82,6 +82,7 @@ withAws('aws', () => {
     it.each(['brokered', 'direct'])('collects a detached job that fails at once, %s', { timeout: 240_000 }, async (mode) => {
       await setUp(mode)
       await instantFailure(box, ['--provider', 'aws'])
+      await backgroundWriter(box, ['--provider', 'aws'])
       await nothingIsLeft()
     })
 

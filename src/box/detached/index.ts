@@ -148,8 +148,8 @@ export const recordEnd = async (
 }
 
 /**
- * Sends SIGTERM to the command's process group, and SIGKILL after the grace period.
- * @returns whether anything was running. @throws BoxError kill_failed unless the group is verified gone
+ * Sends SIGTERM to the command's process group and the rest of its session, and SIGKILL after the grace period.
+ * @returns whether anything was running. @throws BoxError kill_failed unless they are verified gone
  */
 const killDetached = async (connection: Connection, purpose: 'replace' | 'stop', signal: AbortSignal): Promise<boolean> => {
   const shell = { ...connection.shell(signal), folder: null, silenceMs: 2 * graceMs + silenceMs }

@@ -3,6 +3,7 @@ import { posix } from 'node:path'
 import { shellScript } from '../../lib/shell-script.ts'
 import type { Connection } from '../connection.ts'
 import { runScript } from '../script.ts'
+import { changeTimeOf } from '../transfer/stale.ts'
 import { placesOf } from './index.ts'
 
 export interface Inspection {
@@ -12,16 +13,23 @@ export interface Inspection {
   subfolder: string
   /** A run that synced is using the box, from this computer or another. */
   hasOtherRun: boolean
+  /** The processes of its session that still run although the command has ended, such as `train (process 41)`. */
+  leftRunning: string[]
+  /** When it began, as `fileTimeNow` gives it. Empty if that is unknown. */
+  beganAt: string
   /** The files whose edits a sync has replaced since the command started, each with the box's archive of those edits. */
   overwritten: { path: string; archive: string }[]
 }
 
+/** A helper often ends a moment after its command, so those that are left get a second. */
 const script = `${shellScript('./locate.sh', import.meta.url)}
 ${shellScript('../tree/users.sh', import.meta.url)}
-id='' others=no
+${shellScript('./session.sh', import.meta.url)}
+id='' others=no left=''
 [ -e "$_lh_job/superseded" ] || [ ! -s "$_lh_job/about" ] || read -r id _ < "$_lh_job/about" || exit
 for other in "$_lh_place"-run.[0-9]*; do ! group_runs "$other" || others=yes; done
-printf '%s\\0' "$id" "$others" "$(pwd -P)"
+[ ! -s "$_lh_job/status" ] || wait_while 10 session_processes > /dev/null || left=$(session_processes)
+printf '%s\\0' "$id" "$others" "$left" "$(${changeTimeOf('"$_lh_job/began"')})" "$(pwd -P)"
 [ ! -e "$_lh_job/folder" ] || cat "$_lh_job/folder" || exit
 printf '\\0'
 [ ! -e "$_lh_job/overwritten" ] || cat "$_lh_job/overwritten"`
@@ -43,6 +51,13 @@ export const subfolderOf = (workingFolder: string, recorded: string): string =>
 
 export const inspectDetached = async (connection: Connection, signal: AbortSignal): Promise<Inspection> => {
   const answer = await runScript({ ...connection.shell(signal), silenceMs: 30_000 }, script, placesOf(connection))
-  const [commandID = '', others, workingFolder = '', recorded = '', ...names] = answer.split('\0')
-  return { commandID, subfolder: subfolderOf(workingFolder, recorded), hasOtherRun: others !== 'no', overwritten: parseOverwritten(names) }
+  const [commandID = '', others, left = '', began = '', workingFolder = '', recorded = '', ...names] = answer.split('\0')
+  return {
+    commandID,
+    subfolder: subfolderOf(workingFolder, recorded),
+    hasOtherRun: others !== 'no',
+    leftRunning: Array.from(left.matchAll(/^(\d+) (.*)$/gm), ([, id, name]) => `${name} (process ${id})`),
+    beganAt: began.split('|')[0] ?? '',
+    overwritten: parseOverwritten(names),
+  }
 }

@@ -8,6 +8,7 @@ import { quote } from '../../lib/shell-variables.ts'
 import { turnFunctions } from '../turns.ts'
 
 const locate = shellScript('./locate.sh', import.meta.url)
+const session = shellScript('./session.sh', import.meta.url)
 const supervisor = shellScript('./supervise.sh', import.meta.url)
 
 export const busyStatus = 75
@@ -83,31 +84,35 @@ if [ "$2" = undo ]; then rmdir "$_lh_job/reported"; elif mkdir "$_lh_job/reporte
 
 /**
  * Arguments: the places, the seconds between SIGTERM and SIGKILL, and `replace` or `stop`. A replacement is noted first, so that no
- * follower takes the status for the end of the lease's work. Prints `killed` once the process group is gone. A pid can be
- * reused, so the process must name the folder, as this script does. SIGKILL also ends the supervisor, so this writes the status instead.
+ * follower takes the status for the end of the lease's work. Prints `killed` once the process group and the rest of its session are gone.
+ * A pid can be reused, so the supervisor must name the folder. SIGKILL also ends the supervisor, so this writes the status instead.
  */
 export const killScript = `${locate}
+${session}
 [ "$2" != replace ] || touch "$_lh_job/superseded" 2> /dev/null
-_lh_alive || exit 0
-names_folder() {
-  case $({ tr '\\0' ' ' < "/proc/$1/cmdline" || ps -ww -o command= -p "$1"; } 2> /dev/null) in *"$_lh_job"* | *"$_lh_place"*) return 0 ;; esac
-  return 1
-}
-names_folder "$_lh_pid" || ! names_folder $$ || exit 0
-group=$_lh_pid
-kill -0 "-$group" 2> /dev/null || group=$({ cut -d ' ' -f 5 "/proc/$group/stat" || ps -o pgid= -p "$group"; } 2> /dev/null | tr -d ' ')
-[ "\${group:-0}" -gt 1 ] || { echo 'its process group is unknown' >&2; exit 1; }
+group=''
+if _lh_alive && { names_folder "$_lh_pid" || ! names_folder $$; }; then
+  group=$_lh_pid
+  kill -0 "-$group" 2> /dev/null || group=$({ cut -d ' ' -f 5 "/proc/$group/stat" || ps -o pgid= -p "$group"; } 2> /dev/null | tr -d ' ')
+  [ "\${group:-0}" -gt 1 ] || { echo 'its process group is unknown' >&2; exit 1; }
+fi
+is_running() { { [ -n "$group" ] && kill -0 "-$group"; } || session_processes > /dev/null; } 2> /dev/null
+is_running || exit 0
+signal_all() {
+  members=$(session_processes | while read -r member _; do read_process "$member" && [ "$stat_group" != "$group" ] && echo "$member"; done)
+  kill "-$1" \${group:+"-$group"} $members
+} 2> /dev/null
 gone_within() {
   end=$(($(date +%s) + $1))
-  while kill -0 "-$group" 2> /dev/null; do
+  while is_running; do
     [ "$(date +%s)" -le "$end" ] || return 1
     sleep 0.05 2> /dev/null || sleep 1
   done
 }
 cd "$_lh_job" || exit
-kill -TERM "-$group" 2> /dev/null
+signal_all TERM
 if ! gone_within "$1"; then
-  kill -KILL "-$group" 2> /dev/null
+  signal_all KILL
   gone_within 5 || { echo 'a process is still running after SIGKILL' >&2; exit 1; }
 fi
 now=$(date +%s)

@@ -71,15 +71,17 @@ const noteJobDownloads = ({ cli, handle: { holder, lease }, options }: Run, { su
 
 /** The advice has the id, because a repeated command could find another lease by the slug. */
 const adviseFollowing = ({ cli, handle, options }: Run): void => {
-  const { id, keep } = handle.lease
+  const { id, keep, reuse } = handle.lease
   const downloads = (options.skippedDownloads ?? []).map((path) => ` --download ${shellWord(path)}`).join('')
   const required = options.downloadsAreOptional ? '' : downloads
   const follow = `leasehold logs ${id} --follow${required}`
   const results = required === '' ? 'its output' : 'its output and files'
+  // A reused box serves later runs, and may have a database.
+  const toEnd = reuse === undefined ? `release the lease with "leasehold stop ${id}"` : `stop the command with "leasehold kill ${id}"`
   const advice =
     handle.isOwn && !keep
       ? `to wait for the command, get ${results}, and then delete the box, run "${follow} --stop"`
-      : `get ${results} with "${follow}", release the lease with "leasehold stop ${id}"`
+      : `get ${results} with "${follow}", ${toEnd}`
   if (downloads === '') handle.holder.reporter.info(advice)
   else cli.say(required === '' ? `${advice}. If the command produces the default downloads, give logs${downloads} too` : advice)
 }

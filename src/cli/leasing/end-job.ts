@@ -1,7 +1,8 @@
 /** What `logs --follow` does with `--download` and `--stop`, and what it tells the user about a box that stays. */
+import { someOf } from '../../box/transfer/report.ts'
 import { newDownloadFolder } from '../../box/tree/pairing.ts'
 import { copyUnsavedAdvice } from '../../box/tree/unsaved-edits.ts'
-import { type Collected, collectJob, decideJobEnd, type JobBox, otherResults } from '../../leasing/collect.ts'
+import { type Collected, collectJob, decideJobEnd, type JobBox, otherResults, thenDelete } from '../../leasing/collect.ts'
 import type { LeaseHandle } from '../../leasing/handle.ts'
 import type { LeaveReason } from '../../model/lease/end-of-use.ts'
 import { unsavedPaths, unsavedText } from '../../model/repo/unsaved.ts'
@@ -22,16 +23,22 @@ const reasonTexts: Partial<Record<LeaveReason, string>> = {
   retained: 'its box is retained',
 }
 
-const whyLeft = (handle: LeaseHandle, reason: LeaveReason, { downloaded }: Collected): string => {
+const whyLeft = (handle: LeaseHandle, reason: LeaveReason, { downloaded, leftRunning }: Collected): string => {
   const { id } = handle.lease
   const stop = `"leasehold stop ${id}"`
   if (reason === 'held') return `a hold or a keep label protects its box; see "leasehold explain ${id}"`
+  if (leftRunning.length > 0) {
+    const running = `the job has left ${someOf(leftRunning)} running`
+    return `${running}. Repeat this command once that has ended, or after "leasehold kill ${id}"`
+  }
   if (reason === 'busy') return 'another command is using its box; repeat this command once that has ended'
-  if (reason !== 'unsaved') return `${reasonTexts[reason] ?? `its box is ${reason}`}; ${stop} deletes the box`
-  if (downloaded.state === 'failed') return `the download failed. Fix that and repeat this command, or delete the files with ${stop}`
+  const withData = handle.lease.services ? " and its services' data" : ''
+  if (reason !== 'unsaved') return `${reasonTexts[reason] ?? `its box is ${reason}`}; ${stop} deletes the box${withData}`
+  if (downloaded.state === 'failed')
+    return `the download failed. Fix that and repeat this command, or delete the files${withData} with ${stop}`
   const results = otherResults(handle)
   const paths = [...new Set(results.flatMap(unsavedPaths))]
-  return `its box has unsaved results: ${unsavedText(results)}. ${copyUnsavedAdvice(id, paths)}, then run ${stop}`
+  return `its box has unsaved results: ${unsavedText(results)}. ${copyUnsavedAdvice(id, paths)}${thenDelete(handle.lease)}`
 }
 
 /** Follows the job and saves its files. @returns the lease if it is to be released, which must wait until its box is no longer in use */
@@ -54,7 +61,7 @@ export const finishJob = async (cli: Cli, options: JobOptions, box: JobBox): Pro
     const end = await decideJobEnd(box, collected)
     signal.throwIfAborted()
     if (end.action === 'release') return handle
-    cli.warn(`lease ${lease.id} was not released, because ${whyLeft(handle, end.reason, collected)}`)
+    cli.warn(`lease ${lease.id} was not released, because ${whyLeft(handle, end.reason, { ...collected, leftRunning: end.leftRunning })}`)
     return undefined
   } catch (error) {
     if (options.stop) cli.warn(`--stop did not release lease ${lease.id}; see "leasehold status ${lease.id}"`)

@@ -45,6 +45,24 @@ export const instantFailure = async (box, flags) => {
   expect(job.read('log')).toBe('broken\n')
 }
 
+/** GNU `timeout` leaves the process group, and a writer that keeps the job's output open keeps its supervisor alive. */
+export const backgroundWriter = async (box, flags) => {
+  const writer = `sh -c 'until [ -e go ]; do sleep 0.1; done; echo rest >> model'`
+  const job = await detachJob(box, flags, `echo first > model; nohup timeout 600 ${writer} &`)
+  const early = await job.collect('model')
+  expect(early).toMatchObject({ status: 0, err: expect.stringMatching(/\(process \d+\).*may be incomplete\n.*was not released/s) })
+  expect(await job.collect()).toMatchObject({ status: 0, err: expect.stringContaining(`"leasehold kill ${job.id}"`) })
+  await job.ok(`run --id ${job.id} -- sh -c`, 'touch go; until grep -q rest model; do sleep 0.1; done')
+  expect(await job.collect('model')).toMatchObject({ status: 0, err: expect.not.stringContaining('warning') })
+  expect([job.read('model'), await job.state()]).toEqual(['first\nrest\n', 'released'])
+
+  const server = await detachJob(box, flags, 'timeout 600 sleep 600 > /dev/null 2>&1 &')
+  expect(await server.collect()).toMatchObject({ status: 0, err: expect.stringContaining('sleep (process') })
+  expect((await server.ok(`kill ${server.id}`)).out).toContain('Stopped')
+  await server.collect()
+  expect(await server.state()).toBe('released')
+}
+
 /** @param cut ends the connections to the box, and returns the function that allows new ones */
 export const mishaps = async (box, flags, cut?) => {
   const job = await detachJob(box, flags, waitsForGo)
