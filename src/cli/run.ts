@@ -239,7 +239,8 @@ const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prep
 
 const detach = async ({ cli, handle, options, interrupts }: Run, prepare: Prepare): Promise<RunResult | Refused> => {
   const ifRunning = options.replace ? 'replace' : 'fail'
-  const detached = await detachInBox(handle, { ...prepare, ifRunning, signal: interrupts.abortOnNext() })
+  const purpose = { role: options.isServer ? 'server' : 'job', downloads: options.skippedDownloads ?? [] } as const
+  const detached = await detachInBox(handle, { ...prepare, ifRunning, purpose, signal: interrupts.abortOnNext() })
   if (detached.kind === 'refused') return detached
   const { subfolder, unconfirmed } = detached
   if (unconfirmed !== null) cli.say(unconfirmed)

@@ -50,7 +50,7 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
   const { holder, lease } = box.handle
   const { subfolder } = await box.inspect()
   // This keeps a sync from replacing the job's files between its end and the download.
-  const run = { checkout: callersCheckout(holder), name: 'logs' }
+  const run = { checkout: callersCheckout(holder), name: 'logs', isFollower: true } as const
   let unsaved: Unsaved | null = { kind: 'download', paths: below(subfolder, wanted.paths), run }
   const entry = holder.claims.read(lease.id).kind === 'claim' ? await unsavedOf(holder, lease).open(unsaved) : undefined
   try {

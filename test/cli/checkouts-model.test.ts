@@ -5,7 +5,7 @@ import { Transform } from 'node:stream'
 import fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
-import { patience } from '../support/until.ts'
+import { patience, until } from '../support/until.ts'
 import { filesIn, sh } from './boxes/checkout.ts'
 import { busyBox, localBox } from './boxes/local.ts'
 import { interrupted, runnerAt, standInLease, syncSeeds } from './boxes/runner.ts'
@@ -200,6 +200,66 @@ it.each(syncSeeds)(
       await expect(playing, `step ${at}: ${JSON.stringify(next)}`).resolves.toBeUndefined()
       // The box now has the most files of the other checkout.
       if (next.switches) await fetchAll(world, checkout)
+    }
+  },
+)
+
+const tracked = ['a', 'b', 'result', 'open']
+const besideStep = fc.record({
+  first: fc.constantFrom('nothing', 'nothing', 'edit', 'write', 'write'),
+  action: fc.constantFrom('run', 'run', 'back'),
+  meanwhile: fc.constantFrom('nothing', 'edit', 'edit', 'write'),
+  paths: fc.tuple(fc.constantFrom(...tracked), fc.constantFrom(...tracked)),
+})
+
+it.each(syncSeeds.flatMap((seed) => ['server', 'job'].map((role) => [role, seed])))(
+  "beside a detached %s, a run sees the checkout's files or is warned, and none of that command's bytes are lost (seed %i)",
+  { timeout: 120_000 * patience },
+  async (role, seed) => {
+    const world = openWorld(seed)
+    const { there, checkouts } = world
+    const [checkout] = checkouts
+    const { folder } = checkout
+    sh(folder, `echo same | tee ${tracked.join(' ')}; git add .`)
+    const script = `exec 7>> open; touch ../up; while [ -d ${there} ]; do sleep 0.1; done`
+    await checkout.detach(script, { purpose: { role, downloads: ['result'] } })
+    await until(() => fs.existsSync(join(there, '../up')), 'the file is open')
+    /** What the detached command wrote, and those of its contents that no sync may replace. */
+    const written = new Set()
+    const mustStay = new Set()
+    const isClaimed = (name) => name === 'open' || name === 'result'
+    const write = (name, when) => {
+      sh(there, `echo written-${written.size} > ${name}`)
+      const content = filesIn(there)[name]
+      written.add(content)
+      if (isClaimed(name) || (role === 'job' && when === 'between')) mustStay.add(content)
+    }
+    for (const [at, { first, action, meanwhile, paths }] of fc.sample(besideStep, { seed, numRuns: 12, unbiased: true }).entries()) {
+      if (first === 'write') write(paths[0], 'between')
+      if (first === 'edit' && !isClaimed(paths[0]) && !mustStay.has(filesIn(there)[paths[0]])) world.change(folder, { path: paths[0] })
+      const [home, before] = [filesIn(folder), filesIn(there)]
+      let seen
+      const during = () => {
+        seen = filesIn(there)
+        // The command leaves alone what is the detached command's.
+        if (isClaimed(paths[1]) && meanwhile === 'edit') return
+        if (mustStay.has(seen[paths[1]]) || meanwhile === 'nothing') return
+        if (meanwhile === 'edit') world.change(there, { path: paths[1] })
+        else if (action === 'run') write(paths[1], 'during')
+      }
+      const { said } = await checkout[action](':', { during })
+      const named = (pattern) => pattern.exec(said)?.[1].split(', ') ?? []
+      const left = tracked.filter((name) => mustStay.has(before[name]))
+      const context = `step ${at}: ${said}`
+      expect([new Set(differing(home, seen)), new Set(named(/did not replace (.*?), which/))], context).toEqual([
+        new Set(left),
+        new Set(left),
+      ])
+      for (const name of differing(before, seen).filter((one) => written.has(before[one])))
+        expect([world.has('there/.leasehold-tree', before[name].trim()), named(/made in the box: (.*)\. Get/)], context).toEqual([
+          true,
+          expect.arrayContaining([name]),
+        ])
     }
   },
 )

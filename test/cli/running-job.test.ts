@@ -12,6 +12,7 @@ let root, remove, there, runner
 const home = (script) => sh(join(root, 'home'), script)
 const inBox = (script) => sh(there, script)
 const start = (kind = 'detached', options = {}) => startJob(runner, { root, there }, kind, options)
+const untilTestEnds = () => `while [ -d ${root} ]; do sleep 0.1; done`
 const expectWhole = async (job, wasWarned = false) => expect(await job.finish()).toEqual({ rows: job.rows, wasWarned })
 
 beforeEach(() => {
@@ -75,6 +76,46 @@ describe.each([
     await runner.run(':')
     await expectWhole(job)
   })
+})
+
+describe.each(['job', 'server'])('beside a detached %s', (role) => {
+  const serve = (script = ':', downloads = []) => runner.detach(`${script}; ${untilTestEnds()}`, { purpose: { role, downloads } })
+
+  it("a run does not see an earlier run's edits or deletions, and --sync-back returns its own", async () => {
+    await serve()
+    await runner.run('echo fixed > a; rm b')
+    expect((await runner.run(':')).said).toContain('replaced edits that were made in the box')
+    expect(inBox('cat a b')).toBe('old\nold\n')
+    await runner.run('echo fixed > a')
+    await runner.back('echo fixed > a')
+    await runner.run('echo again > a')
+    expect(home('cat a; echo mine > a')).toBe('fixed\n')
+    await runner.run(':')
+    expect(inBox('cat a')).toBe('mine\n')
+  })
+
+  it('a sync leaves an open file and a download that changed during another run, but not a file that is only read', async () => {
+    await serve('exec 3>> a 4< lock; touch ../up', ['res*'])
+    await until(() => inBox('ls ..').includes('up'), 'the files are open')
+    await runner.run('echo box | tee -a a b lock results')
+    expect((await runner.run(':')).said).toContain('did not replace a, results,')
+    expect(inBox('grep -l box a b lock results')).toBe('a\nresults\n')
+  })
+
+  it('a closed file that changed between runs stays only for a job, whose warning names watch', async () => {
+    await serve()
+    inBox('echo box > a')
+    const { said } = await runner.back(':')
+    expect([inBox('cat a'), said.includes('watch: true')]).toEqual(role === 'job' ? ['box\n', true] : ['old\n', false])
+    expect(said.includes('no edits')).toBe(role === 'server')
+  })
+})
+
+it('leaves the file of a job that runs in the background', async () => {
+  await (await runner.detach(`${untilTestEnds()} > /dev/null 2>&1 &`)).read(60)
+  inBox('echo box > a')
+  await runner.run(':')
+  expect(inBox('cat a')).toBe('box\n')
 })
 
 it('restores a file beside an attached command without a download', async () => {

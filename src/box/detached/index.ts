@@ -1,8 +1,10 @@
 /** Starts, reads and kills a command that runs in a box without a client. A lease has one at a time. */
+import { posix } from 'node:path'
 import { messageOf } from '../../client/errors.ts'
 import { outputFolder } from '../../lib/docker/output-folder.ts'
 import { hex } from '../../lib/ids.ts'
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
+import type { Purpose } from '../../model/repo/producing.ts'
 import { graceMs, runCommand } from '../command.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
@@ -22,6 +24,8 @@ export interface DetachedCommand {
   input?: string
   /** Its name in `.leasehold.yml`. */
   job?: string | undefined
+  /** Default: a job without downloads. Its paths are below `subfolder`. */
+  purpose?: Purpose | undefined
   signal: AbortSignal
 }
 
@@ -46,10 +50,16 @@ const throwIfNoProgram = (status: number, why: string): void => {
 export const startDetached = async (connection: Connection, command: DetachedCommand, commandID = hex(6)): Promise<void> => {
   const { words, job = '', signal } = command
   const { id, slug } = connection.lease
-  // A session box finds its processes by their sessions, so one that left its session would outlive the box.
-  const settings = [`${commandID} ${programName(words)} ${job}`, connection.access.kind === 'session' ? 'stay' : 'setsid']
-  const line = ['/bin/sh', '-c', startScript, 'leasehold', ...placesOf(connection), ...settings, ...words]
   const { variables = {}, subfolder = '', input = '' } = command
+  const { role = 'job', downloads = [] } = command.purpose ?? {}
+  const purpose: Purpose = { role, downloads: downloads.map((path) => posix.join(subfolder, path)) }
+  // A session box finds its processes by their sessions, so one that left its session would outlive the box.
+  const settings = [
+    `${commandID} ${programName(words)} ${job}`,
+    JSON.stringify(purpose),
+    connection.access.kind === 'session' ? 'stay' : 'setsid',
+  ]
+  const line = ['/bin/sh', '-c', startScript, 'leasehold', ...placesOf(connection), ...settings, ...words]
   const { state, status, stderr, problem, failure } = await runCommand(connection, { words: line, variables, subfolder, input, signal })
   signal.throwIfAborted()
   if (status === 0) return

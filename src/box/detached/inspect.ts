@@ -24,7 +24,6 @@ export interface Inspection {
 /** A helper often ends a moment after its command, so those that are left get a second. */
 const script = `${shellScript('./locate.sh', import.meta.url)}
 ${shellScript('../tree/users.sh', import.meta.url)}
-${shellScript('./session.sh', import.meta.url)}
 id='' others=no left=''
 [ -e "$_lh_job/superseded" ] || [ ! -s "$_lh_job/about" ] || read -r id _ < "$_lh_job/about" || exit
 for other in "$_lh_place"-run.[0-9]*; do ! group_runs "$other" || others=yes; done

@@ -1,5 +1,5 @@
 /**
- * The scripts that run and read a detached command. Its folder holds `about`, `folder`, `pid`, `init`, `began`, the output in numbered segments `out.N`, and at the
+ * The scripts that run and read a detached command. Its folder holds `about`, `purpose`, `folder`, `pid`, `init`, `began`, the output in numbered segments `out.N`, and at the
  * end `status`. Variables have private names wherever the command would inherit them.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
@@ -8,19 +8,19 @@ import { quote } from '../../lib/shell-variables.ts'
 import { turnFunctions } from '../turns.ts'
 
 const locate = shellScript('./locate.sh', import.meta.url)
-const session = shellScript('./session.sh', import.meta.url)
+const processes = shellScript('./processes.sh', import.meta.url)
 const supervisor = shellScript('./supervise.sh', import.meta.url)
 
 export const busyStatus = 75
 export const unwritableStatus = 73
 
 /**
- * Arguments: the places, the line for `about`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
+ * Arguments: the places, the lines for `about` and `purpose`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
  * file. A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
  */
 export const startScript = `${locate}
-_lh_about=$1 _lh_session=$2
-shift 2
+_lh_about=$1 _lh_purpose=$2 _lh_session=$3
+shift 3
 ${lookUpCommand}
 _lh_input=$(cat; echo .)
 ${turnFunctions}
@@ -34,7 +34,8 @@ _lh_make_job() {
   ln -s "$_lh_stored" "$_lh_job" 2> /dev/null || _lh_job=$_lh_stored
 }
 _lh_delete_job && _lh_make_job && (
-  pwd -P | cat > "$_lh_job/folder" && cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began && echo "$_lh_about" | cat > about
+  pwd -P | cat > "$_lh_job/folder" && cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began &&
+    printf '%s\\n' "$_lh_purpose" | cat > purpose && echo "$_lh_about" | cat > about
 ) || { _lh_delete_job; exit ${unwritableStatus}; }
 set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$@"
 ! env --default-signal=INT,QUIT true 2> /dev/null || set -- env --default-signal=INT,QUIT "$@"
@@ -88,7 +89,7 @@ if [ "$2" = undo ]; then rmdir "$_lh_job/reported"; elif mkdir "$_lh_job/reporte
  * A pid can be reused, so the supervisor must name the folder. SIGKILL also ends the supervisor, so this writes the status instead.
  */
 export const killScript = `${locate}
-${session}
+${processes}
 [ "$2" != replace ] || touch "$_lh_job/superseded" 2> /dev/null
 group=''
 if _lh_alive && { names_folder "$_lh_pid" || ! names_folder $$; }; then

@@ -25,6 +25,7 @@ import { checkoutFolder, pairingOf } from './pairing.ts'
 import type { SyncRecord } from './record.ts'
 import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
 import { returnEarlierEdits } from './return.ts'
+import { recordRunEdits } from './run-edits.ts'
 import { watchPlainCommands } from './running.ts'
 import type { Run } from './session.ts'
 import type { OwnRun } from './sync-back.ts'
@@ -74,6 +75,8 @@ export interface Tree {
   returning?: { by: OwnRun; entry: UnsavedEdits } | undefined
   /** Call it between the run's command and `release`. Never rejects. @param downloads paths and patterns to leave out */
   nameNewFiles?(downloads: readonly string[], signal: AbortSignal): Promise<void>
+  /** Like `nameNewFiles`. It is set only beside a detached command, whose files the run's edits must not pass for. */
+  recordEdits?: ((signal: AbortSignal) => Promise<void>) | undefined
   /**
    * Never rejects, and can be called again.
    * @param endWord from the end of the run's command. If it shows that no sync has followed, the box's answer is not awaited
@@ -179,18 +182,23 @@ const watchableOf = ({ tree, record, session }: Synced): Watchable => ({
   wereFilesReplaced: async () => wereReplacedSince(record, (await session.poll()).history) === true,
 })
 
-const newFilesNamer =
-  (pairing: Pairing, synced: Synced): NonNullable<Tree['nameNewFiles']> =>
-  async (downloads, signal) => {
-    const deadline = AbortSignal.timeout(releaseMs)
-    try {
-      await unlessAborted(reportNewFiles(pairing, synced, downloads), AbortSignal.any([signal, deadline]))
-    } catch (error) {
-      // A listing that is still under way would take the answer to the release.
-      if (signal.aborted || deadline.aborted) synced.session.cancel()
-      if (!signal.aborted) pairing.warn(`could not check the box for new files: ${messageOf(error)}`)
-    }
+/** Reads the box after the run's command. A failure is only a warning. @param what completes "could not" */
+const afterCommand = async (
+  pairing: Pairing,
+  { session }: Synced,
+  what: string,
+  reading: Promise<void>,
+  signal: AbortSignal,
+): Promise<void> => {
+  const deadline = AbortSignal.timeout(releaseMs)
+  try {
+    await unlessAborted(reading, AbortSignal.any([signal, deadline]))
+  } catch (error) {
+    // A listing that is still under way would take the answer to the release.
+    if (signal.aborted || deadline.aborted) session.cancel()
+    if (!signal.aborted) pairing.warn(`could not ${what}: ${messageOf(error)}`)
   }
+}
 
 /** A due install needs the files that an earlier one changed restored, and must not write into another run's `--sync-back`. */
 const installAfter = async (
@@ -236,9 +244,13 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
       return 'sync-first'
     }
     const returning = await returningOf(context, connection, synced, options)
-    const { processFile } = await session.facts
+    const { processFile, detached } = await session.facts
     const watchable = options.run?.watches ? watchableOf(synced) : undefined
-    const nameNewFiles = newFilesNamer(pairingOf(context, connection), synced)
+    const pairing = pairingOf(context, connection)
+    const nameNewFiles: Tree['nameNewFiles'] = (downloads, until) =>
+      afterCommand(pairing, synced, 'check the box for new files', reportNewFiles(pairing, synced, downloads), until)
+    const recordEdits: Tree['recordEdits'] = (until) =>
+      afterCommand(pairing, synced, "record the command's edits", recordRunEdits(pairing, synced), until)
     return {
       subfolder: synced.prefix,
       record,
@@ -247,6 +259,7 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
       watchable,
       returning,
       nameNewFiles,
+      recordEdits: detached && recordEdits,
       release,
       abandon,
     }

@@ -1,57 +1,82 @@
 /** Finds the running commands whose files a sync must leave, and those files. Without such a command, it asks the box nothing. */
-import { type Producer, producersOf } from '../../model/repo/producing.ts'
-import { changesInstallFile } from '../../model/repo/sync.ts'
+import { posix } from 'node:path'
+import { type Producer, producersOf, type Purpose } from '../../model/repo/producing.ts'
+import { changesInstallFile, type Signature } from '../../model/repo/sync.ts'
 import { matchesInstallFiles } from '../install.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
+import { isInDownload } from '../transfer/paths.ts'
 import { parseStat } from './box-list.ts'
+import { readRunEdits } from './run-edits.ts'
 import type { Turn } from './turn.ts'
 
 /** `marker`: the file in the box that was written when the command began. */
 type Running = Omit<Producer, 'beganAt'> & { marker: string | undefined }
+
+const isAmong = (downloads: readonly string[], path: string): boolean =>
+  downloads.some((pattern) => isInDownload(posix.join('/', path), posix.join('/', pattern)))
 
 /** A run counts until its download has ended. After its client has gone, it counts until its command ends. */
 const findDownloading = async ({ session, pairing }: Turn): Promise<Running[]> => {
   const runs = pairing.unsaved
     .list()
     .flatMap(({ file, result }) =>
-      result.kind === 'download' && result.run?.checkout === pairing.checkout ? [{ file, ...result.run }] : [],
+      result.kind === 'download' && result.run?.checkout === pairing.checkout ? [{ file, paths: result.paths, ...result.run }] : [],
     )
   if (runs.length === 0) return []
   const abandoned = new Set((await pairing.unsaved.abandoned()).map(({ file }) => file))
   const clients = new Set((await session.facts).commands.flatMap(({ client }) => client ?? []))
   return runs
     .filter(({ file, client = '' }) => !abandoned.has(file) || clients.has(client))
-    .map(({ name, processFile }) => ({ kind: 'download', name, marker: processFile }))
+    .map(({ name, processFile, isFollower, paths }) => ({
+      kind: isFollower ? 'follower' : 'download',
+      name,
+      marker: processFile,
+      claims: (path) => isAmong(paths, path),
+    }))
+}
+
+/** A command that an older version started has no purpose on record, and a box without /proc shows no open files. */
+const describeDetached = async ({ session }: Turn): Promise<Pick<Producer, 'kind' | 'claims'>> => {
+  const { output, problem } = await session.query('job', [])
+  if (problem !== null) return { kind: 'unknown', claims: () => true }
+  const [purpose = '', folder = '', ...files] = output.toString().split('\n\0')
+  const { role, downloads } = JSON.parse(purpose) as Purpose
+  const open = new Set(files)
+  return { kind: role, claims: (path) => open.has(posix.join(folder, path)) || isAmong(downloads, path) }
 }
 
 const findProducers = async (turn: Turn): Promise<Producer[]> => {
   const { detached } = await turn.session.facts
   const running = await findDownloading(turn)
-  if (detached && !turn.run?.replacesDetached) running.push({ kind: 'detached', ...detached })
+  if (detached && !turn.run?.replacesDetached) running.push({ ...detached, ...(await describeDetached(turn)) })
   if (running.length === 0) return []
   const lines = (await turn.session.query('starts', [])).output.toString().split('\n')
-  return running.map(({ kind, name, marker = '' }) => {
+  return running.map(({ marker = '', ...producer }) => {
     const ending = ` ${marker}//`
-    return { kind, name, beganAt: lines.find((line) => line.endsWith(ending))?.slice(0, -ending.length) ?? '' }
+    return { ...producer, beganAt: lines.find((line) => line.endsWith(ending))?.slice(0, -ending.length) ?? '' }
   })
 }
 
 /**
  * The box's `.git` and the install's files are never among the results, because they must follow the checkout.
- * @param changed paths that are not as a sync left them in the box
- * @returns those that changed while a producer was running, each with its producers
+ * @param changed the paths that are not as a sync left them, with what the box has there
+ * @returns those that a running command may have written, each with its producers
  */
-export const findProduced = async (turn: Turn, changed: readonly string[]): Promise<Map<string, Producer[]>> => {
+export const findProduced = async (turn: Turn, changed: ReadonlyMap<string, Signature | null>): Promise<Map<string, Producer[]>> => {
   const { session, record, pairing } = turn
   const { installRecord } = await session.facts
   const isInstallFile = (path: string): boolean =>
     record.sent.get(path)?.installed !== undefined ||
     changesInstallFile(installRecord, [path]) ||
     matchesInstallFiles(pairing.installFiles ?? [], path)
-  const paths = changed.filter((path) => !isInGitFolder(path) && !isInstallFile(path))
+  const paths = [...changed.keys()].filter((path) => !isInGitFolder(path) && !isInstallFile(path))
   const producers = paths.length === 0 ? [] : await findProducers(turn)
   if (producers.length === 0) return new Map()
   const times = parseStat((await session.query('ctimes', paths)).output.toString())
-  const entries = paths.map((path): [string, Producer[]] => [path, producersOf(producers, times.get(path))])
+  const ofRuns = readRunEdits(pairing, record, changed)
+  const entries = paths.map((path): [string, Producer[]] => [
+    path,
+    producersOf(producers, { path, changedAt: times.get(path), isOtherRuns: ofRuns.has(path) }),
+  ])
   return new Map(entries.filter(([, writers]) => writers.length > 0))
 }

@@ -173,6 +173,12 @@ export const returnFiles = (session: SyncSession, sides: Sides, options: ReturnO
     const { changes, withheld } = await fetchChanges(session, sides, stage, options.limitBytes)
     const outcome = await applyOrSave(session, sides, pairCaseRenames(sides, changes), stage, options)
     const applied = [...outcome.written, ...outcome.deleted]
+    const withholdsAll = applied.length + outcome.conflicts.length === 0 && withheld.length + sides.spared.size > 0
     const { notReturned, warnings } = await saveLeftBehind(session, sides, { applied, withheld }, options)
-    return { ...outcome, notReturned, warnings: [...outcome.warnings, ...warnings] }
+    return {
+      ...outcome,
+      ...(withholdsAll && { summary: 'no file was synced back' }),
+      notReturned,
+      warnings: [...outcome.warnings, ...warnings],
+    }
   })

@@ -35,6 +35,7 @@ checked() {
   printf '\0%s ' $?
   [ ! -s "$errors" ] || head -c 500 "$errors"
 }
+describe_job() { cat "$_lh_job/purpose" && printf '\0' && pwd -P && printf '\0' && open_files; }
 answer() {
   case $request in
     list) listing ;;
@@ -42,6 +43,7 @@ answer() {
     names) checked xargs -0 sh -c 'exec find "$@" -mindepth 1 -maxdepth 1 -print0' sh ;;
     paths) cat > /dev/null; checked find . -name node_modules -prune -o -name .git -prune -o -type f -print0 ;;
     starts) cat > /dev/null; printf '%s\0' "$_lh_job/began" "$_lh_place"-run.[0-9]*/command | checked ctimes ;;
+    job) cat > /dev/null; checked describe_job ;;
     users) cat > /dev/null; await_ending_commands; print_users ;;
     read) checked xargs -0 cat ;;
     readlink) checked xargs -0 -n 1 readlink ;;

@@ -168,9 +168,10 @@ export interface SyncSession {
   /**
    * Lists folders with or without signatures, inode change times or the paths of all files, or reads files or links. A run can also ask
    * after its turn. `problem` is set if the output is incomplete. `starts` lists the change times of the files that mark a command's start.
+   * `job` has the detached command's purpose, the working folder and the files that the command has open for writing.
    */
   query(
-    request: 'children' | 'names' | 'ctimes' | 'starts' | 'paths' | 'read' | 'readlink',
+    request: 'children' | 'names' | 'ctimes' | 'starts' | 'job' | 'paths' | 'read' | 'readlink',
     paths: readonly string[],
   ): Promise<{ output: Buffer; problem: string | null }>
   /** Ends the turn. @returns null if a file changed after it was listed; nothing was then applied */

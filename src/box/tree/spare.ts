@@ -17,14 +17,17 @@ export interface Spared {
   warnings: string[]
 }
 
+const isDetached = ({ kind }: Producer): boolean => kind !== 'download' && kind !== 'follower'
+
 const namesOf = (producers: readonly Producer[]): string => {
-  const names = producers.map(({ kind, name }) => (kind === 'detached' ? `the detached command ${name}` : `${name} with --download`))
+  const names = producers.map((one) => (isDetached(one) ? `the detached command ${one.name}` : `${one.name} with --download`))
   return [...new Set(names)].join(' or ')
 }
 
 const adviceFor = (producers: readonly Producer[], slug: string): string => {
-  const isDetached = producers.some(({ kind }) => kind === 'detached')
-  return `wait for that command to end, or ${isDetached ? `stop it with "leasehold kill ${slug}"` : 'interrupt it'}`
+  const stop = producers.some(isDetached) ? `stop it with "leasehold kill ${slug}"` : 'interrupt it'
+  const ifServer = producers.some(({ kind }) => kind === 'job') ? '. If it is a server, start it as a job with "watch: true"' : ''
+  return `wait for that command to end, or ${stop}${ifServer}`
 }
 
 /** Also records each accepted file as sent. */
@@ -53,9 +56,9 @@ export const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): P
   const { session, record, pairing } = turn
   const inBox = (path: string): Signature | null => steps.replaced.get(path) ?? null
   const changed = [...steps.send, ...steps.remove].filter((path) => inBox(path) !== (record.sent.get(path)?.signature ?? null))
-  const produced = await findProduced(turn, changed)
-  if (produced.size === 0) return { steps, files: new Map(), warnings: [] }
   const withSignatures = (paths: string[]): [string, Signature | null][] => paths.map((path) => [path, inBox(path)])
+  const produced = await findProduced(turn, new Map(withSignatures(changed)))
+  if (produced.size === 0) return { steps, files: new Map(), warnings: [] }
   const { accept, leave, conflict } = await classify(turn, tree, withSignatures([...produced.keys()]))
   const describe = (paths: string[], where: string): string => {
     const producers = paths.flatMap((path) => produced.get(path) ?? [])

@@ -109,7 +109,8 @@ const findSpared = async (turn: Turn, by: Returner, box: BoxTree): Promise<Set<s
   const { sent, spared } = turn.record
   const isChanged = (path: string): boolean => (box.files.get(path) ?? null) !== sent.get(path)?.signature
   const changed = by.kind === 'fetch' ? spared : [...new Set([...sent.keys(), ...box.files.keys()])].filter(isChanged)
-  return new Set((await findProduced(turn, changed)).keys())
+  const signatures = new Map(changed.map((path) => [path, box.files.get(path) ?? null]))
+  return new Set((await findProduced(turn, signatures)).keys())
 }
 
 const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Returned | { refusal: string }> => {

@@ -1,5 +1,6 @@
 # shellcheck shell=sh disable=SC2015,SC2034,SC2154,SC3067
 # Tracks the runs that use the tree. Their folders are outside it, where `git clean` does not reach them.
+. ../detached/processes.sh
 run=$_lh_place-run.$$
 
 # $1: a line of /proc/PID/stat, or nothing on a system without it.
@@ -83,7 +84,7 @@ print_command() {
 
 # Prints the history, a line for each running command, and one for each run of another checkout.
 # Another checkout's run no longer counts when its client has been silent for a minute.
-# A detached command belongs to the checkout that synced last before it started.
+# A detached command runs for as long as its session does, and belongs to the checkout that synced last before it started.
 print_users() {
   latest='' history='' detached=''
   [ ! -f "$state/list" ] || read -r latest history < "$state/history"
@@ -95,7 +96,7 @@ print_users() {
     elif [ "$owner" != "$checkout" ] && [ "$seen" -gt $(($(date +%s) - 60)) ]; then printf '%s\n' "$about"; fi
   done
   _lh_find_job
-  [ ! -s "$_lh_job/status" ] && _lh_alive || return 0
+  { [ ! -s "$_lh_job/status" ] && _lh_alive; } || session_processes > /dev/null || return 0
   [ -f "$_lh_job/checkout" ] || echo "${latest:-$checkout}" > "$_lh_job/checkout"
   read -r owner < "$_lh_job/checkout" || return 0
   detached=other

@@ -39,6 +39,8 @@ export interface Defaulted {
   confinement?: Confinement | undefined
   /** The file's downloads, which `--detach` cannot fetch. */
   skippedDownloads?: string[] | undefined
+  /** The file gives the command `watch`, which `--detach` drops. */
+  isServer?: boolean
   install?: Install | undefined
   skipsInstall?: boolean
   /** The names of the file's jobs. */
@@ -158,6 +160,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
     downloadsAreOptional: (applied.download !== undefined || flags['detach'] === true) && job.download === undefined,
     confinement: applied.download && !flags['trust'] ? { workTree: root, reads: runsCode(applied) ? 'anywhere' : 'work-tree' } : undefined,
     skippedDownloads: flags['detach'] ? wanted.download : undefined,
+    isServer: Boolean(wanted.watch),
     install: install || undefined,
     skipsInstall: install === false,
     jobs: [...content.jobs.keys()],

@@ -5,6 +5,7 @@ import { restoreIdleTimeout } from '../../box/idle-timeout.ts'
 import { programName, recordRun } from '../../box/lease/record-run.ts'
 import type { SyncOptions } from '../../box/transfer/sync-options.ts'
 import { messageOf } from '../../client/errors.ts'
+import type { Purpose } from '../../model/repo/producing.ts'
 import type { LeaseHandle } from '../handle.ts'
 import type { BoxUse, Refused } from '../use.ts'
 import { attach } from './attach.ts'
@@ -65,7 +66,7 @@ export interface Detached {
 /** Like `runInBox`, but returns once the command runs. @throws if it did not start */
 export const detachInBox = async (
   handle: LeaseHandle,
-  options: PrepareOptions & { ifRunning: 'fail' | 'replace' },
+  options: PrepareOptions & { ifRunning: 'fail' | 'replace'; purpose?: Purpose },
 ): Promise<Detached | Refused> => {
   const { holder } = handle
   const acquired = await handle.acquire({ ...options, as: 'command' })

@@ -2,18 +2,41 @@
 import { compareFile, type Hash } from './compare.ts'
 import type { SyncSteps } from './sync.ts'
 
+/** What a detached command is for. Only `watch` makes it a server. */
+export interface Purpose {
+  role: 'job' | 'server'
+  /** Paths and patterns below the working folder. */
+  downloads: readonly string[]
+}
+
 /** A running command of the syncing checkout whose files are fetched later. */
 export interface Producer {
-  kind: 'detached' | 'download'
+  /** `follower`: a waiting `logs --download`. `unknown`: a detached command whose purpose or open files cannot be read. */
+  kind: Purpose['role'] | 'unknown' | 'download' | 'follower'
   /** Its job or program. */
   name: string
   /** A change time in the box, which sorts as text. Empty if it is unknown, so that every change is later. */
   beganAt: string
+  /** Whether it has the file open for writing, or the file is among its downloads. */
+  claims: (path: string) => boolean
 }
 
-/** The commands that may have changed a file. @param changedAt undefined for a deleted file, whose time is unknown */
-export const producersOf = (producers: readonly Producer[], changedAt: string | undefined): Producer[] =>
-  producers.filter(({ beganAt }) => changedAt === undefined || changedAt >= beganAt)
+export interface ChangedFile {
+  path: string
+  /** Undefined for a deleted file, whose time is unknown. */
+  changedAt: string | undefined
+  /** It is still as an attached run left it. */
+  isOtherRuns: boolean
+}
+
+const mayHaveWritten = ({ kind, claims }: Producer, { path, isOtherRuns }: ChangedFile): boolean => {
+  if (kind === 'server' || kind === 'follower') return claims(path)
+  return kind !== 'job' || claims(path) || !isOtherRuns
+}
+
+/** The commands for which a sync leaves a file that has changed in the box. */
+export const producersOf = (producers: readonly Producer[], file: ChangedFile): Producer[] =>
+  producers.filter((one) => (file.changedAt === undefined || file.changedAt >= one.beganAt) && mayHaveWritten(one, file))
 
 /**
  * - `accept`: both sides are equal. The file is recorded as sent, but not replaced, because the command may have it open.

@@ -40,6 +40,8 @@ export interface DownloadingRun {
   /** After a sync: the id of its client, and the file in the box that its command writes as it begins. */
   client?: string | undefined
   processFile?: string | undefined
+  /** It only waits for a detached command, and writes nothing itself. */
+  isFollower?: true
 }
 
 export type Unsaved =

@@ -41,3 +41,16 @@ session_processes() {
   done
   return "$found"
 } 2> /dev/null
+
+# Prints the name of each file that those processes have open for writing, and a NUL. Fails if that cannot be known.
+open_files() {
+  members=$(session_processes) || return
+  printf '%s\n' "$members" | while read -r member _; do
+    readlink "/proc/$member/cwd" > /dev/null || ! read_process "$member" || [ "$stat_state" = Z ] || exit
+    for descriptor in "/proc/$member"/fd/*; do
+      [ -f "$descriptor" ] && { read -r _ && read -r _ flags; } < "/proc/$member/fdinfo/${descriptor##*/}" || continue
+      case $flags in *[123567]) readlink "$descriptor" && printf '\0' ;; esac
+    done
+    true
+  done
+} 2> /dev/null

@@ -1,0 +1,30 @@
+/** Records which sent files an attached run has changed beside a detached command, so that a sync does not take them for that command's. */
+import { existsSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { Signature } from '../../model/repo/sync.ts'
+import { replaceFile } from '../../store/replace-file.ts'
+import type { SyncRecord } from './record.ts'
+import type { Synced } from './sync.ts'
+import type { Pairing } from './turn.ts'
+
+/** It applies only while both signatures are current, so a later write or sync of the file ends it. */
+type RunEdit = [path: string, sent: Signature | null, inBox: Signature | null]
+
+const fileOf = ({ record }: Pairing): string => join(dirname(record), 'run-edits.json')
+
+/** Call it after the command, while the run's session is open. */
+export const recordRunEdits = async (pairing: Pairing, { session, record }: Synced): Promise<void> => {
+  const changed = new Map<string, Signature | null>()
+  await session.list([], record.sent, changed)
+  for (const path of record.spared) changed.delete(path)
+  const edits = Array.from(changed, ([path, inBox]): RunEdit => [path, record.sent.get(path)?.signature ?? null, inBox])
+  replaceFile(fileOf(pairing), JSON.stringify(edits))
+}
+
+/** @returns those of the `changed` paths that are still as an attached run left them */
+export const readRunEdits = (pairing: Pairing, { sent }: SyncRecord, changed: ReadonlyMap<string, Signature | null>): Set<string> => {
+  const file = fileOf(pairing)
+  const edits = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as RunEdit[]) : []
+  const current = edits.filter(([path, before, inBox]) => sent.get(path)?.signature === before && changed.get(path) === inBox)
+  return new Set(current.map(([path]) => path))
+}
