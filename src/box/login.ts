@@ -5,6 +5,7 @@ import { messageOf } from '../client/errors.ts'
 import { patiently } from '../client/index.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { closeShared } from '../lib/remote/shared-ssh.ts'
+import { stopAdvice } from '../model/lease/stopped.ts'
 import type { LoginProblem } from '../lib/remote/transport.ts'
 import type { AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import type { BoxContext } from './context.ts'
@@ -45,7 +46,7 @@ export const logIn = async (context: BoxContext, lease: LeaseView, options: Conn
   const { signal, isNew = false, connectTimeoutMs = defaultConnectMs } = options
   const privateFolder = claims.privateFiles(lease.id).folder
   // The caller releases a lease that it created.
-  const advice = isNew || options.isReading ? '' : `; release the lease with "leasehold stop ${lease.id}"`
+  const advice = isNew || options.isReading ? '' : `; release the lease with ${stopAdvice(lease)}`
   const failure = (why: string, code: 'login_failed' | 'box_dead' = 'login_failed'): BoxError =>
     new BoxError(code, cannotEnterText(lease, why) + advice, { why })
 

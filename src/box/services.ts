@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { ApiError, messageOf } from '../client/errors.ts'
 import { leasePath } from '../client/leases.ts'
 import { makeFolder } from '../lib/make-folder.ts'
+import { stopAdvice } from '../model/lease/stopped.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import type { ServicesState } from '../providers/docker/enter.ts'
 import type { Connection } from './connection.ts'
@@ -33,7 +34,7 @@ export const ensureServices = async (
   } catch (error) {
     signal.throwIfAborted()
     const why = messageOf(error)
-    throw new BoxError('service_failed', `${why}. For a new box, delete this one with "leasehold stop ${lease.id}"`, { why })
+    throw new BoxError('service_failed', `${why}. For a new box, delete this one with ${stopAdvice(lease)}`, { why })
   }
 }
 

@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { claimedLease, getLease } from '../box/lease/get.ts'
 import { ApiError } from '../client/errors.ts'
+import { wakeAdvice } from '../model/direct/wake.ts'
 import { holdAmong } from '../model/removal/blocks.ts'
 import { resourceKey } from '../model/removal/identity.ts'
 import type { HoldView, LeaseView } from '../model/wire/index.ts'
@@ -89,9 +90,8 @@ const warnOfCleanup = async (cli: Cli, client: Client, hold: HoldView): Promise<
     for (const { id, expired } of await leasesUnder(client, hold)) {
       if (!expired?.cleanupAt) continue
       const when = Date.parse(expired.cleanupAt) > cli.io.now() ? `after ${expired.cleanupAt}` : 'at the next run'
-      cli.warn(
-        `lease ${id} has expired, so automatic cleanup may delete its box and data ${when}. To keep them, run "leasehold stop ${id} --retain"`,
-      )
+      const next = expired.wakes ? wakeAdvice : `To keep them, run "leasehold stop ${id} --retain"`
+      cli.warn(`lease ${id} has expired, so automatic cleanup may delete its box and data ${when}. ${next}`)
     }
   } catch (error) {
     cli.warn(`could not check when the boxes of hold ${hold.id} will be deleted: ${messageOf(error)}`)
@@ -131,7 +131,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
   command
     .summary('Protect a resource from deletion')
     .description(
-      'Protect a lease, instance, resource, project or scope from deletion. A held lease still expires; to keep access to its box, use "stop --retain".',
+      'Protect a lease, instance, resource, project or scope from deletion. A held lease still expires; to keep access to a box that cannot wake, use "stop --retain". A hold does not preserve a box\'s contents: commands still start and change it, whereas "cp" reads it untouched.',
     )
     .argument(
       '<target>',
@@ -154,6 +154,10 @@ const defineAdd = (command: Command, cli: Cli): void => {
     for (const [at, target] of (await resolveWholeBranch(holder, name)).entries()) {
       const hold = await addHold(holder, target, flags)
       if (at === 0) for (const warning of holdWarnings(session)) cli.warn(warning)
+      if (at === 0 && hold.targetType === 'lease' && !flags.json)
+        cli.say(
+          'a hold blocks only deletion: a command can still start the box and change its contents, whereas "leasehold cp" reads it untouched',
+        )
       if (hold.warning !== undefined) cli.warn(hold.warning)
       const text = `Added hold ${hold.id} on ${hold.targetType} ${hold.targetID}${hold.until === null ? '' : ` until ${hold.until}`}.`
       showHold(cli, flags, { hold, text, isFirst: at === 0 })

@@ -15,6 +15,7 @@ import type { Refused } from '../leasing/use.ts'
 import { withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
+import { stopAdvice } from '../model/lease/stopped.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { endUnusedLease, isUnsaved, leaveRunning, releaseOrKeep, reportSyncBack, type Run } from './leasing/after-run.ts'
 import { holderOf } from './leasing/box-context.ts'
@@ -139,12 +140,12 @@ const wakeReused = async (holder: Holder, flags: Flags, intent: 'use' | 'reclaim
 
 const notFoundStatus = 127
 
-/** A warm run prints one line, which is the sync's summary if there is one. */
+/** A warm run that syncs does not name its lease. With `--id`, the summary of a sync takes that line's place. */
 const announceLease = ({ cli, handle, options }: Run, lease: LeaseView): void => {
   const { reporter } = handle.holder
-  const hasSummary = options.sync !== null && lease.provider !== 'process'
+  const isImplied = options.sync !== null && (lease.provider !== 'process' || handle.origin === 'reused')
   if (handle.origin === 'created') reporter.info(`lease ${lease.id} (${lease.slug})`)
-  else if (!hasEnded(lease) && !hasSummary) reporter.info(`reusing lease ${lease.id} (${lease.slug})`)
+  else if (!hasEnded(lease) && !isImplied) reporter.info(`reusing lease ${lease.id} (${lease.slug})`)
   if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
 }
 
@@ -156,7 +157,11 @@ const approveAndRun = async (context: Run): Promise<RunResult | Refused> => {
     if (handle.origin === 'attached') return { kind: 'refused', error }
     throw error
   }
-  const prepare: Prepare = { ...prepareOptions(options), onTaken: (lease) => announceLease(context, lease) }
+  const prepare: Prepare = {
+    ...prepareOptions(options),
+    summary: handle.origin === 'reused' ? 'if-large' : 'always',
+    onTaken: (lease) => announceLease(context, lease),
+  }
   return options.detach ? detach(context, prepare) : runToEnd(context, prepare)
 }
 
@@ -195,7 +200,7 @@ const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> =
   const elsewhere = options.id === undefined && syncedBack.edits === 'saved' ? await reportEarlierEdits(handle.holder) : []
   if (elsewhere.length > 0 && syncedBack.changes === 0) return exitCodes.runFailed
   if (handle.lease.reuse === undefined && syncedBack.edits === 'saved')
-    handle.holder.reporter.info(`the box still exists; delete it with "leasehold stop ${handle.lease.id}"`)
+    handle.holder.reporter.info(`the box still exists; delete it with ${stopAdvice(handle.lease)}`)
   return exitCodes.ok
 }
 

@@ -60,10 +60,11 @@ const followProgress = async ({ client, direct }: Holder, id: string, { signal, 
 
 const reportChanges = ({ notify }: Holder, request: LeaseRequest, answer: LeaseAnswer): void => {
   // Direct mode and older coordinators send only the warnings.
-  const { lease, warnings = [], capped = cappedFields(request) } = answer
+  const { lease, warnings = [], capped = cappedFields(request), started } = answer
   for (const text of warnings) {
     const cap = capped.find(({ warning }) => warning === text)
-    notify(cap ? { code: 'capped', ...cap } : { code: 'create_warning', text })
+    if (started?.warning === text) notify({ code: 'box_restarted', lease, start: started })
+    else notify(cap ? { code: 'capped', ...cap } : { code: 'create_warning', text })
   }
   const [wanted, given] = [request.slug, lease.slug]
   if (wanted === undefined || wanted === given || answer.reused) return

@@ -64,7 +64,7 @@ export const isOverdue = (holder: Pick<Holder, 'direct'>, lease: LeaseView): boo
 export const holdWarnings = ({ direct }: Pick<Holder, 'direct'>): string[] =>
   direct
     ? [
-        'the guard inside a direct box ignores holds and freezes, and still stops the box when it expires; to keep a box, run "leasehold stop ID --retain"',
+        'the guard inside a direct box ignores holds and freezes, and still stops the box when it expires; a work tree\'s Docker box starts again at its next run, and to keep any other box, run "leasehold stop ID --retain"',
       ]
     : []
 

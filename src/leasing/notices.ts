@@ -2,14 +2,14 @@
 import { heartbeatWarning } from '../client/heartbeat.ts'
 import { counted } from '../lib/counted.ts'
 import { formatDuration } from '../lib/duration.ts'
-import { restartText, type Started } from '../model/lease/stopped.ts'
+import { restartText, type Start } from '../model/lease/stopped.ts'
 import type { Capped, LeaseView } from '../model/wire/index.ts'
 
 export type Notice =
   | ({ code: 'capped' } & Omit<Capped, 'warning'>)
   | { code: 'slug_changed' | 'slug_taken'; wanted: string; given: string }
   | { code: 'expired_boxes'; count: number; command: string }
-  | { code: 'box_restarted'; lease: LeaseView; outcome: Started }
+  | { code: 'box_restarted'; lease: LeaseView; start: Start }
   | { code: 'box_replaced'; lease: LeaseView; why: string }
   | { code: 'heartbeat_failed'; lease: LeaseView; error: unknown }
   | { code: 'timeout_exceeds_ttl'; lease: LeaseView; leftMs: number }
@@ -28,7 +28,7 @@ export const noticeText = (notice: Notice): string => {
     case 'expired_boxes':
       return `${counted(notice.count, 'expired lease')} still ${notice.count === 1 ? 'has' : 'have'} resources; delete them with "${notice.command} --direct"`
     case 'box_restarted':
-      return restartText(notice.lease.id, notice.outcome)
+      return restartText(notice.lease.id, notice.start)
     case 'box_replaced':
       return `the box of lease ${notice.lease.id} from fleet ${notice.lease.fleet} cannot be used, so another is taken: ${notice.why}`
     case 'heartbeat_failed':

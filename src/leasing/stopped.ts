@@ -24,7 +24,7 @@ const reportStart = async (holder: Holder, lease: LeaseView, stopped: Stopped | 
     const files = (await hasStopped(holder, lease)) ? `. ${copyAdvice(lease.id)}` : ''
     throw new BoxError('box_dead', `cannot enter the box of lease ${lease.id} (${lease.slug}): ${stopped.why}${files}`, stopped)
   }
-  if (stopped && stopped.outcome !== 'readable') holder.notify({ code: 'box_restarted', lease, outcome: stopped.outcome })
+  if (stopped && stopped.outcome !== 'readable') holder.notify({ code: 'box_restarted', lease, start: stopped })
 }
 
 /** @throws BoxError box_dead if it stays stopped */

@@ -19,7 +19,9 @@ import {
   treeName,
   treePrefix,
 } from '../model/lease/tree-name.ts'
+import { stopAdvice } from '../model/lease/stopped.ts'
 import type { LeaseView } from '../model/wire/index.ts'
+import { isNewHint } from '../store/hints.ts'
 import { noteReported } from './clean-beside.ts'
 import type { Holder } from './holder.ts'
 import { isOverdue } from './mode.ts'
@@ -186,14 +188,15 @@ export const reportNewVariant = async (holder: Holder, created: LeaseView, insta
   const { lease, differences } = nearest
   await noteReported(holder, lease.id)
   const unkept = lease.expired ? 'has expired' : 'expires as usual'
-  const end = lease.keep ? `is kept, and stays until "leasehold stop ${lease.id}"` : unkept
+  const end = lease.keep ? `is kept, and stays until ${stopAdvice(lease)}` : unkept
   const isEitherShared = [reuse, lease.reuse ?? ''].some(isSharedByBranches)
   const names = differences.flatMap((aspect) => {
     if (aspect === 'options' || aspect === 'machine') return changedOptions(aspect, lease, created)
     return aspect === 'branch' && isEitherShared ? 'branch or reuse setting' : aspect
   })
   holder.reporter.notice(`this work tree has a new box, because its ${names.join(' and ')} changed; ${lease.slug} ${end}`)
-  if (installs && names.join() === 'branch' && (await currentBranch(holder)) !== '')
+  const isNewBranch = names.join() === 'branch' && (await currentBranch(holder)) !== ''
+  if (installs && isNewBranch && isNewHint(holder.claims, repositoryRoot(holder.folder), 'shared-box'))
     holder.reporter.info('to give all branches one new box and one install, set "reuse: worktree" in .leasehold.yml')
   return [lease.id]
 }

@@ -21,12 +21,18 @@ const named = async (script, options) => /only in the box: (.*)\. Fetch/.exec(aw
 
 it('names each new unignored file once, with the command that fetches it', async () => {
   expect(await said('touch app/one; mkdir out empty cache; touch out/x; echo "*" > cache/.gitignore')).toContain(
-    `only in the box: app/one. Fetch them with "leasehold cp box:app/one ${home}/app/"`,
+    `only in the box: app/one. Fetch them with "leasehold run --id box --sync-back", which also applies the box's edits and deletions`,
   )
   expect(await named('echo again > app/one; touch cache/y')).toBeUndefined()
   expect(await named('mkdir empty/deep; touch -t 200001010000 empty/deep/two; exit 1')).toBe('empty/deep/two')
   expect(await named('mv empty/deep/two empty/deep/three')).toBe('empty/deep/three')
   expect(await said(':')).toMatch(/^synced[^\n]*\n$/)
+})
+
+it("advises a fetch that brings a generator's new file and its edit of a tracked one", async () => {
+  expect(await said('touch app/new; echo new >> app/a')).toContain('--sync-back')
+  await runner.fetch()
+  expect(sh(home, 'cat app/a app/new')).toBe('a\nnew\n')
 })
 
 it('names no file of an install, a download or a --sync-back, and none in another kind of box', async () => {

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
+import { tier } from '../support/tiers.ts'
 import { until } from '../support/until.ts'
 import { filesIn, sh } from './boxes/checkout.ts'
 import { startJob } from './boxes/job.ts'
@@ -100,6 +101,16 @@ describe.each(['job', 'server'])('beside a detached %s', (role) => {
     await runner.run('echo box | tee -a a b lock results')
     expect((await runner.run(':')).said).toContain('did not replace a, results,')
     expect(inBox('grep -l box a b lock results')).toBe('a\nresults\n')
+  })
+
+  it.runIf(tier === 'release')('"npm install PACKAGE" leaves a manifest and a lockfile that agree', { timeout: 120_000 }, async () => {
+    home(`echo '{}' > package.json; echo node_modules > .gitignore; npm install --offline --no-audit`)
+    sh(root, `mkdir dep; echo '{"name": "dep", "version": "1.0.0"}' > dep/package.json`)
+    const install = { run: 'npm ci --offline --no-audit', files: ['package-lock.json'] }
+    await serve()
+    await runner.run('npm install --offline --no-audit ../dep > /dev/null', { install })
+    expect((await runner.run('npm ci --offline --no-audit > /dev/null', { install })).status).toBe(0)
+    expect(inBox('cat package.json')).toBe('{}\n')
   })
 
   it('a closed file that changed between runs stays only for a job, whose warning names watch', async () => {

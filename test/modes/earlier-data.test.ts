@@ -92,6 +92,22 @@ withOwnDocker('earlier data', () =>
       expect((await ok(select)).out).toBe('42\n')
     })
 
+    it('wakes under a hold after two weeks, also after a prune, and no advice deletes it unsaid', async () => {
+      const { id, ok, cli, json, sleep, sleepAndPrune } = await open()
+      await ok('hold add . --for 21d --reason holiday')
+      await sleep(14 * 24 * 60)
+      expect(await ok(select)).toMatchObject({ out: '42\n', err: expect.stringMatching(/^leasehold: the box .* held by hd_/) })
+      await sleepAndPrune()
+      expect(await ok(select)).toMatchObject({ out: '42\n', err: expect.stringMatching(/warning: .*got new ones.* held by hd_/) })
+      await ok('hold remove .')
+      const said = [await ok('run --detach -- sleep 600'), await ok('kill .'), await cli('logs . --follow --stop'), await ok('warmup --slug other')]
+      const text = said.map(({ err }) => err).join('')
+      expect(text).toContain(`"leasehold kill ${id}"`)
+      expect(text).toContain("deletes its services' data")
+      expect(text).not.toMatch(/"leasehold stop [^"]+"(?! \(this also deletes)/)
+      expect([(await ok(select)).out, (await json('status .')).id]).toEqual(['42\n', id])
+    })
+
     it('is not promised for a hold that has ended, and the advice saves it', async () => {
       const { id, ok, cli, follow } = await open()
       await ok('hold add . --reason wanted')

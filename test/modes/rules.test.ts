@@ -156,7 +156,7 @@ withEachEngine('both modes', () =>
       await ok('ssh one -- true')
     })
 
-    it('reads a stopped box as it is, and starts it for a new command unless it is held', async () => {
+    it('reads a stopped box as it is, and starts it for a new command although it is held', async () => {
       const { root, cli, ok, boxes, json, docker, reboot, read, environment } = await open()
       writeFileSync(join(root, 'secret'), 'of the host')
       await ok('run --reuse dev --slug one -- mkdir out; echo 1 > out/a.log')
@@ -178,10 +178,9 @@ withEachEngine('both modes', () =>
       expect(readFileSync(join(root, 'a/whole/notes'), 'utf8')).toBe('of the image\n')
       expect(await cli('cp dev:nothing .')).toMatchObject({ status: 1, err: expect.stringContaining('No such file') })
       await ok('hold add dev --reason evidence')
-      expect(await cli('ssh dev -- true')).toMatchObject({ status: 125, err: expect.stringContaining('hold') })
       expect([await read('dev', 'out/a.log'), await boxes()]).toEqual(['1\n', { one: 'stopped' }])
+      expect(await ok('run --reuse dev -- cat out/a.log')).toMatchObject({ out: '1\n', err: expect.stringMatching(/processes are gone.* held by hd_/) })
       await ok('hold remove dev')
-      expect(await ok('run --reuse dev -- cat out/a.log')).toMatchObject({ out: '1\n', err: expect.stringContaining('processes are gone') })
 
       await reboot()
       const warnings = []

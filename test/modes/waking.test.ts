@@ -27,7 +27,7 @@ withEachEngine('waking', () =>
     it('wakes with its files for days on end, and is deleted seven days after its last expiry', async () => {
       const { id, slug, cli, ok, json, pass, boxes, read } = await open()
       const warm = await ok('run -- true')
-      expect(linesOf(warm.err)).toEqual([expect.not.stringContaining('stop')])
+      expect(warm.err).toBe('')
       await pass(2 * day)
       await ok('run -- true', 'b')
       const [{ expiresAt, expired }] = await json('list --state active')
@@ -61,7 +61,7 @@ withEachEngine('waking', () =>
       for (const line of ['stop --reuse .', `run --id ${slug} --sync-back`])
         expect((await cli(line)).err).toContain('Retry with "leasehold run --reuse . --sync-back"')
       await ok('hold add . --reason evidence')
-      expect((await cli('stop --reuse .')).err).toContain('bring home. Copy its files')
+      expect((await cli('stop --reuse .')).err).toContain('Retry with')
       await ok('hold remove .')
       await docker('rm', cloudID)
       expect((await cli('stop --reuse .')).err).toContain('Retry with')
@@ -69,18 +69,30 @@ withEachEngine('waking', () =>
       expect((await cli('stop --reuse .')).err).toContain('bring home. Copy its files')
     })
 
-    it('gets a warning at the removal of its hold only if it has expired, and can then be retained', async () => {
-      const { id, ok, pass } = await open()
+    it('gets a warning at the removal of its hold only if it has expired, and then wakes', async () => {
+      const { ok, pass } = await open()
       const holdFor = async (minutes) => {
         await ok('hold add . --reason holiday')
         await pass(minutes)
         return (await ok('hold remove .')).err
       }
       expect(await holdFor(1)).toBe('')
-      expect(await holdFor(8 * day)).toContain(`"leasehold stop ${id} --retain"`)
-      await ok(`stop ${id} --retain`)
-      await ok('run -- true', 'b')
-      expect((await ok(`ssh ${id} -- cat /notes`)).out).toBe('mine\n')
+      expect(await holdFor(8 * day)).toContain('"leasehold warmup --reuse ."')
+      expect((await ok('run -- cat /notes')).out).toBe('mine\n')
+    })
+
+    it.runIf(tier === 'release')('prints at most 15 lines in a day of 20 runs, with a pause and a new branch', async () => {
+      const { ok, home, pass } = await openWorkTree('direct')
+      home('echo .env > .gitignore; echo A=1 > .env')
+      const lines = []
+      for (let run = 0; run < 20; run += 1) {
+        if (run % 3 === 1) home(`echo ${run} > code`)
+        if (run === 8) await pass(60)
+        if (run === 14) home('git checkout -qb feature')
+        lines.push(...linesOf((await ok('run -- true')).err).filter(Boolean))
+      }
+      expect(lines.length, lines.join('\n')).toBeLessThanOrEqual(15)
+      expect([/warning/, /started again/, /\.env/].map((pattern) => lines.filter((line) => pattern.test(line)).length)).toEqual([0, 1, 1])
     })
 
     it('is renewed while it still runs, and a typed cleanup deletes it once it has expired', async () => {
@@ -94,7 +106,6 @@ withEachEngine('waking', () =>
     })
 
     it.each([
-      ['is held', ({ ok }) => ok('hold add . --reason evidence --for 1m'), 'preserves it as it is'],
       ['differs from a new one', ({ ok }) => ok('backend update boxes --set network=internal'), 'its network is own'],
       // Podman has another error for this than for the next row.
       ...(tier === 'release' ? [['has lost its shell', removeShell, 'did not start again']] : []),

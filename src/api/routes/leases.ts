@@ -70,6 +70,12 @@ const created = (description: string) =>
     reused: may(flag({ description: '`reuse` named this existing lease.' })),
     warnings: may(Type.Array(text())),
     capped: may(Type.Array(capped, { description: 'The warnings about caps, as data.' })),
+    started: may(
+      Type.Object(
+        { outcome: Type.Enum(['restarted', 'resumed', 'repaired']), holdID: may(text()), warning: text() },
+        { description: 'The warning that the reused box was started again, as data.' },
+      ),
+    ),
   })
 const createAnswers = answers({
   200: created('The request repeats an earlier one, or reuses a lease; the lease is active.'),
@@ -130,6 +136,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       ...(made.reused && { reused: true }),
       ...(warnings.length > 0 && { warnings }),
       ...(capped.length > 0 && { capped }),
+      ...(made.started && { started: made.started }),
     }
   }
 

@@ -236,7 +236,7 @@ export const accessAnswer = answer('The connection details.', {
   ),
   stopped: may(
     Type.Object(
-      { outcome: Type.Enum(['restarted', 'resumed', 'repaired', 'readable', 'dead']), why: may(text()) },
+      { outcome: Type.Enum(['restarted', 'resumed', 'repaired', 'readable', 'dead']), why: may(text()), holdID: may(text()) },
       { description: 'With `ifStopped`, if the box had stopped.' },
     ),
   ),

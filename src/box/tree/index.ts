@@ -9,11 +9,11 @@ import type { Install } from '../../model/repo/defaults.ts'
 import { hasOtherCodeSince, wereReplacedSince } from '../../model/repo/sharing.ts'
 import { isReadCurrent } from '../../model/repo/sync.ts'
 import { isOfUnfinishedRun, type UnsavedEdits } from '../../model/repo/unsaved.ts'
+import { isNewHint } from '../../store/hints.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { BoxError, hasCode } from '../errors.ts'
 import { installIfChanged } from '../install.ts'
-import { reportTransfer } from '../transfer/report.ts'
 import { readSyncTree, type SyncOptions } from '../transfer/sync-options.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isProcessBox } from '../transport.ts'
@@ -36,10 +36,12 @@ import { isCurrent } from './update.ts'
 
 export interface TreeOptions {
   sync: SyncOptions
+  /** When the sync's summary is reported. Default: `always`. */
+  summary?: 'always' | 'if-large' | undefined
   install?: Install | undefined
   /** For the install. */
   variables: Record<string, string>
-  /** The checkout's first sync names an ignored `.env`. */
+  /** The checkout's first sync names an ignored `.env`, once for each work tree. */
   hintsAtEnvFile?: boolean
   /** No command has run in the box yet. */
   isUnused: boolean
@@ -119,9 +121,10 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
     const needsHint = options.hintsAtEnvFile && !existsSync(pairing.record)
     const syncing = connection.retrying(session.signal, (shell) => syncTree(shell, readTree, pairing, run))
     const synced = await context.reporter.during('sync', syncing)
-    reportTransfer(context.reporter, synced)
+    if (options.summary !== 'if-large' || synced.isLarge) context.reporter.info(synced.summary)
+    for (const text of synced.warnings) context.reporter.warn(text, 'transfer')
     const envFiles = needsHint ? await findIgnoredEnvFiles(root, context.environment, synced.prefix) : []
-    if (envFiles.length > 0) context.reporter.info(ignoredEnvText(envFiles))
+    if (envFiles.length > 0 && isNewHint(context.claims, root, 'env-file')) context.reporter.info(ignoredEnvText(envFiles))
     return synced
   } catch (error) {
     signal.throwIfAborted()

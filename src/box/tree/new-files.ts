@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { foldersOf } from '../../model/repo/sync.ts'
+import { foldersOf, isRegular } from '../../model/repo/sync.ts'
 import { replaceFile } from '../../store/replace-file.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import { isInDownload } from '../transfer/paths.ts'
@@ -39,6 +39,12 @@ const hasSameNames = async ({ session, record }: Synced, before: Unsent): Promis
   return problem === null && unsent.size === before.paths.length && before.paths.every((path) => unsent.has(path))
 }
 
+/** A generator often edits a tracked file too, which a copy of the new files would miss. A new link would be a conflict for `--sync-back`. */
+const adviceFor = (slug: string, sides: Parameters<typeof fetchText>[1], paths: readonly string[]): string => {
+  if (!paths.every((path) => isRegular(sides.box.files.get(path)))) return fetchText(slug, sides, paths)
+  return `. Fetch them with "leasehold run --id ${slug} --sync-back", which also applies the box's edits and deletions here`
+}
+
 /** Call it after the command, while the run's session is open. @param downloads the paths and patterns that the run fetches anyway */
 export const reportNewFiles = async (pairing: Pairing, synced: Synced, downloads: readonly string[]): Promise<void> => {
   const file = join(dirname(pairing.record), 'unsent.json')
@@ -52,7 +58,7 @@ export const reportNewFiles = async (pairing: Pairing, synced: Synced, downloads
   const earlier = new Set([...before.paths, ...(record.foreign ?? []).map(([path]) => path)])
   const onlyInBox = await pathsOnlyInBox({ session, record, pairing }, { tree, box }, earlier)
   const added = onlyInBox.filter((path) => !downloads.some((pattern) => isInDownload(join('/', path), join('/', pattern))))
-  if (added.length > 0) pairing.warn(`new files exist only in the box: ${someOf(added)}${fetchText(pairing.slug, { tree, box }, added)}`)
+  if (added.length > 0) pairing.warn(`new files exist only in the box: ${someOf(added)}${adviceFor(pairing.slug, { tree, box }, added)}`)
 
   const { isUnsent } = knownFrom(record)
   const paths = [...new Set([...box.files.keys(), ...box.unreturnable.keys(), ...box.ignored, ...box.folders])].filter(isUnsent)

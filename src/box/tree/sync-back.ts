@@ -159,13 +159,13 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
     warnings.push(...onlyInBox.warnings)
   }
   if (sides.box.problem !== null) warnings.push(`--sync-back skipped a folder of an earlier command: ${sides.box.problem}`)
-  if (run && returned.written.length + returned.deleted.length > 0 && (facts.own.length > 0 || run.hadCompany()))
-    warnings.push('another command ran in the box at the same time, so its edits of that time may have returned too')
   // A returned file counts as sent, so no sync spares it until it changes again. Before a run, no such file returns.
   if (facts.detached && by.kind !== 'before-run' && returned.written.length > 0)
     warnings.push(
       `the detached command ${facts.detached.name} is still running. If it wrote ${someOf(returned.written)}, do not revert or delete its files here: the next sync would do the same in the box`,
     )
+  else if (run && returned.written.length + returned.deleted.length > 0 && (facts.own.length > 0 || run.hadCompany()))
+    warnings.push('another command ran in the box at the same time, so its edits of that time may have returned too')
   return { ...returned, state, warnings }
 }
 

@@ -30,6 +30,8 @@ import { inTurn, type Pairing, type Turn } from './turn.ts'
 import { isCurrent, type Update, updateBox } from './update.ts'
 
 export interface Synced extends Transferred {
+  /** It changed so much that a user may wonder why, as after a forgotten ignore rule. */
+  isLarge: boolean
   prefix: string
   tree: WorkTree
   record: SyncRecord
@@ -154,9 +156,14 @@ const applySteps = async (
     : [`${someOf(moved)} is no longer a folder here, so the files that were made in it on the box were moved to ${to}`]
 }
 
-const summaryOf = ({ files }: WorkTree, { send, remove }: Steps): string => {
+const large = { files: 100, bytes: 10_000_000 }
+
+const summaryOf = ({ files }: WorkTree, { send, remove }: Steps): Pick<Synced, 'summary' | 'isLarge'> => {
   const bytes = send.reduce((sum, path) => sum + (files.get(path)?.size ?? 0), 0)
-  return `synced ${counted(send.length, 'file')} (${byteSize(bytes)}), ${files.size - send.length} unchanged, ${remove.length} deleted`
+  return {
+    summary: `synced ${counted(send.length, 'file')} (${byteSize(bytes)}), ${files.size - send.length} unchanged, ${remove.length} deleted`,
+    isLarge: send.length + remove.length >= large.files || bytes >= large.bytes,
+  }
 }
 
 const prepareReturn = async (session: SyncSession, tree: WorkTree, { remove }: Steps): Promise<Baseline> => {
@@ -201,7 +208,7 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
     aboutAbandoned,
   ].flat()
   const returning = baseline && { baseline, unlock: await lockReturn(pairing.record, run?.program ?? 'a command') }
-  return { prefix: tree.prefix, tree, record, session, returning, summary: summaryOf(tree, steps), warnings }
+  return { prefix: tree.prefix, tree, record, session, returning, ...summaryOf(tree, steps), warnings }
 }
 
 const mostTries = 10

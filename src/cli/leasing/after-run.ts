@@ -17,7 +17,7 @@ import { notesOf } from '../../model/direct/auto-cleanup.ts'
 import { waitsOf } from '../../model/direct/wait.ts'
 import { decideEnd, type EndFacts, type EndOfUse } from '../../model/lease/end-of-use.ts'
 import { staysUntil } from '../../model/lease/stay.ts'
-import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
+import { copyAdvice, keepsFiles, stopAdvice } from '../../model/lease/stopped.ts'
 import { isCloud } from '../../providers/registry.ts'
 import { gatherStays } from '../../store/stays.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -150,8 +150,7 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   const mayHaveResults = reason === 'unsaved' || reason === 'running'
   // The command's error has already reported the end of the lease.
   if (hasCode(result.failure, 'lease_ended') && !handle.isOwn) return mayHaveResults ? reportUnsaved(context) : undefined
-  if (reason === 'retained')
-    return holder.reporter.info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
+  if (reason === 'retained') return holder.reporter.info(`the box of ${lease.id} is still retained; delete it with ${stopAdvice(lease)}`)
   if (!hasCode(result.failure, 'box_dead')) await leaveIdle(handle)
   if (mayHaveResults) await reportUnsaved(context)
   if (handle.isUnrenewed)
@@ -167,7 +166,7 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
 const reportShared = ({ holder, lease, origin }: LeaseHandle): void => {
   const subject = `lease ${lease.id} (${lease.slug})`
   if (isOverdue(holder, lease)) holder.reporter.warn(`${subject} has expired`)
-  else if (origin === 'created') holder.reporter.info(`${subject} stays for the next run; "leasehold stop ${lease.id}" deletes it`)
+  else if (origin === 'created') holder.reporter.info(`${subject} stays for the next run; delete it with ${stopAdvice(lease)}`)
 }
 
 /** Without a coordinator, the TTL only stops a box that keeps its files. */
@@ -182,7 +181,7 @@ const leaveStopped = async ({ cli, handle }: Run, { syncedBack }: RunResult): Pr
   await handle.mark('ready').catch(() => {})
   const lease = await getLease(handle.holder.client, handle.lease.id).catch(() => handle.lease)
   const until = lease.expired?.cleanupAt ? `at least ${lease.expired.cleanupAt}` : 'a cleanup deletes it'
-  const next = lease.expired?.wakes ? 'repeat the run to start it again' : `delete it with "leasehold stop ${lease.id}"`
+  const next = lease.expired?.wakes ? 'repeat the run to start it again' : `delete it with ${stopAdvice(lease)}`
   // A failed --sync-back has its own advice, and repeating the run would replace its edits.
   const advice = syncedBack.state === 'failed' ? '' : `. ${copyAdvice(lease.id)}, or ${next}`
   cli.say(`lease ${lease.id} has expired, and its box stays until ${until}${advice}`)
@@ -231,10 +230,10 @@ const notReleasedText = (context: Run, result: RunResult): string => {
   const end = handle.endsByItself() ? expiry : endlessText(handle)
   const next = keepsFiles(lease) ? `${copyAdvice(lease.id)}, or delete` : 'Delete'
   if (hasCode(result.failure, 'box_dead', 'lease_ended'))
-    return `lease ${lease.id} was not released. ${end}. ${next} it with "leasehold stop ${lease.id}"`
+    return `lease ${lease.id} was not released. ${end}. ${next} it with ${stopAdvice(lease)}`
   const missing = result.downloaded.state === 'failed' ? result.downloaded.missing : []
   const present = options.downloads.filter((path) => !missing.includes(path))
   const again =
     options.downloads.length === 0 ? '' : `download with "${copyCommand(context, result, present.length > 0 ? present : ['PATH'])}", `
-  return `lease ${lease.id} was not released. ${end}. Inspect the box with "leasehold ssh ${name}", ${again}or delete it with "leasehold stop ${lease.id}"`
+  return `lease ${lease.id} was not released. ${end}. Inspect the box with "leasehold ssh ${name}", ${again}or delete it with ${stopAdvice(lease)}`
 }

@@ -55,12 +55,18 @@ export const cappedText = (notice: Omit<Capped, 'warning'>): string => {
   return `${flag} ${inOneUnit(notice.requestedSeconds)} is above the cap of ${most} and was set to ${most}`
 }
 
+/** A box that starts again is routine, unless it has lost files. */
+const notify = (cli: Cli, flags: Flags, notice: Notice): void => {
+  if (notice.code === 'box_restarted' && notice.start.outcome !== 'repaired') reporterOf(cli, flags).info(noticeText(notice))
+  else cli.warn(withFlags(notice))
+}
+
 export const holderOf = (cli: Cli, session: Session, flags: Flags, folder = cli.io.folder): Holder =>
   createHolder(session, {
     environment: cli.io.environment,
     folder,
     now: cli.io.now,
     reporter: reporterOf(cli, flags),
-    notify: (notice) => cli.warn(withFlags(notice)),
+    notify: (notice) => notify(cli, flags, notice),
     ...(cli.io.door && { transport: cli.io.door }),
   })

@@ -5,6 +5,7 @@ import { copyUnsavedAdvice } from '../../box/tree/unsaved-edits.ts'
 import { type Collected, collectJob, decideJobEnd, type JobBox, otherResults, thenDelete } from '../../leasing/collect.ts'
 import type { LeaseHandle } from '../../leasing/handle.ts'
 import type { LeaveReason } from '../../model/lease/end-of-use.ts'
+import { stopAdvice } from '../../model/lease/stopped.ts'
 import { unsavedPaths, unsavedText } from '../../model/repo/unsaved.ts'
 import type { Cli } from '../support/cli.ts'
 import { exitCodes, messageOf, usageError } from '../support/errors.ts'
@@ -25,17 +26,15 @@ const reasonTexts: Partial<Record<LeaveReason, string>> = {
 
 const whyLeft = (handle: LeaseHandle, reason: LeaveReason, { downloaded, leftRunning }: Collected): string => {
   const { id } = handle.lease
-  const stop = `"leasehold stop ${id}"`
+  const stop = stopAdvice(handle.lease)
   if (reason === 'held') return `a hold or a keep label protects its box; see "leasehold explain ${id}"`
   if (leftRunning.length > 0) {
     const running = `the job has left ${someOf(leftRunning)} running`
     return `${running}. Repeat this command once that has ended, or after "leasehold kill ${id}"`
   }
   if (reason === 'busy') return 'another command is using its box; repeat this command once that has ended'
-  const withData = handle.lease.services ? " and its services' data" : ''
-  if (reason !== 'unsaved') return `${reasonTexts[reason] ?? `its box is ${reason}`}; ${stop} deletes the box${withData}`
-  if (downloaded.state === 'failed')
-    return `the download failed. Fix that and repeat this command, or delete the files${withData} with ${stop}`
+  if (reason !== 'unsaved') return `${reasonTexts[reason] ?? `its box is ${reason}`}; ${stop} deletes the box`
+  if (downloaded.state === 'failed') return `the download failed. Fix that and repeat this command, or delete the files with ${stop}`
   const results = otherResults(handle)
   const paths = [...new Set(results.flatMap(unsavedPaths))]
   return `its box has unsaved results: ${unsavedText(results)}. ${copyUnsavedAdvice(id, paths)}${thenDelete(handle.lease)}`

@@ -5,6 +5,7 @@ import { beat } from '../../client/heartbeat.ts'
 import { attachLease } from '../../leasing/handle.ts'
 import { readForecast } from '../../leasing/explanation.ts'
 import { isEndless, listReminder } from '../../leasing/mode.ts'
+import { stopAdvice } from '../../model/lease/stopped.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
@@ -57,7 +58,7 @@ export const defineCreate = (
       )
       // Nothing runs in a simulated machine.
       const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${lease.slug} -- COMMAND", `
-      if (!flags.json) cli.say(`${use}release it with "leasehold stop ${lease.id}"`)
+      if (!flags.json) cli.say(`${use}release it with ${stopAdvice(lease)}`)
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error
       cli.exitCode = signalStatus(error.signal)

@@ -14,6 +14,7 @@ import { namedLease, treeLeases, withTreeName } from '../../leasing/work-tree.ts
 import { reasonsFor, type StayReason, stayReasons } from '../../model/lease/stay.ts'
 import { thisTree } from '../../model/lease/tree-name.ts'
 import { awaitsFetch, pathsToDownload } from '../../model/repo/unsaved.ts'
+import { stopAdvice } from '../../model/lease/stopped.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { gatherStays } from '../../store/stays.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
@@ -90,7 +91,7 @@ export const treeLeasesToStop = async (cli: Cli, flags: Flags, holder: Holder): 
     }
     await warnOfEdits(holder, lease.id)
     const read = reason === 'detached' || reason === 'other_branch' ? `"leasehold logs ${lease.id}" shows its output, and ` : ''
-    cli.warn(`skipped ${lease.slug}, which ${stayReasons[reason]}; ${read}"leasehold stop ${lease.id}" deletes it`)
+    cli.warn(`skipped ${lease.slug}, which ${stayReasons[reason]}; ${read}${stopAdvice(lease)} deletes it`)
   }
   return ids
 }

@@ -90,11 +90,12 @@ export const boxEnded = (leaseID: string, why: string): LeaseholdError =>
 
 /** A box that has only stopped may have files that the user wants. */
 const boxStopped = (leaseID: string, why: string, { stopped }: Provider): LeaseholdError => {
-  const restart = stopped?.start ? 'A new command starts a stopped container again, unless it has expired or is held. ' : ''
+  const restart = stopped?.start ? 'A new command starts a stopped container again, unless it has expired. ' : ''
+  const deletion = stopped?.start ? '' : `; then "leasehold stop ${leaseID}" deletes its remaining resources`
   const files = stopped ? copyAdvice(leaseID) : 'If it still has a disk, save its files at the provider'
   return new LeaseholdError(
     'lease_ended',
-    `${leaseID} ${stopped?.start ? 'was not renewed' : 'has ended'}: ${why}. ${restart}${files}; then "leasehold stop ${leaseID}" deletes its remaining resources`,
+    `${leaseID} ${stopped?.start ? 'was not renewed' : 'has ended'}: ${why}. ${restart}${files}${deletion}`,
   )
 }
 

@@ -12,7 +12,7 @@ import { readySinceCreation } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import { asksForSshKey } from '../../model/provision/machine.ts'
-import type { LeaseView } from '../../model/wire/index.ts'
+import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
@@ -33,6 +33,7 @@ export interface DirectCreated {
   lease: LeaseView
   warnings: string[]
   reused?: boolean
+  started?: LeaseAnswer['started']
 }
 
 export interface DirectInput extends CreateInput {
@@ -159,11 +160,11 @@ export const createDirect = async (
             namedDirectly(runtime, { intent, isForCommand, autoCleanup, onReplaced }),
           )
         : putLease(context, actor, leaseID, { ...input, ...key })
-    const { lease, warnings, reused } = await reserve({}).catch((error: unknown) => {
+    const { lease, warnings, reused, started } = await reserve({}).catch((error: unknown) => {
       if (!(error instanceof LeaseholdError && asksForSshKey(error.details))) throw error
       return reserve({ sshPublicKey: file.sshPublicKey() })
     })
-    if (reused) return { lease, warnings, reused }
+    if (reused) return { lease, warnings, reused, ...(started && { started }) }
     warnings.push(...notes)
     if (keepsFiles(lease)) warnings.push(...shortWaitWarnings(autoCleanup, lease))
     const isArmed = (earlier === null || !isReady(earlier)) && (await provision(runtime, file, earlier, autoCleanup, signal))

@@ -14,7 +14,7 @@ import { providerOf } from '../context.ts'
 import { explainSubject, explanationView } from '../explain/index.ts'
 import { conclusionNode } from '../explain/types.ts'
 import { leaseFacts } from '../facts.ts'
-import { holdOn, readStopped } from '../leases/stopped.ts'
+import { readStopped } from '../leases/stopped.ts'
 import { readBox } from './box.ts'
 import { removalOf } from './cleanup.ts'
 import { dueFactsOf, useOf } from './due.ts'
@@ -68,7 +68,7 @@ const outlookOf = async (
     ttlEndsAt: hardEnd(facts),
     liveRun: notesOf(claim).boxState === 'running' && use === 'command',
     isBlocked: endOfBlocks(blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze')) > hardEnd(facts),
-    wakes: canWake(lease, { hasName: lease.reuse_key !== null, isHeld: (await holdOn(runtime.context, record)) !== null }),
+    wakes: canWake(lease, { hasName: lease.reuse_key !== null }),
     autoCleanupAt: automaticAt(due),
     graceMs,
   })

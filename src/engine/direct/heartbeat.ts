@@ -15,7 +15,7 @@ import type { LockedClaim } from '../../store/claims.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { cannotExtend, recordExtension } from '../leases/extend.ts'
-import { canCopyFrom, holdOn } from '../leases/stopped.ts'
+import { canCopyFrom } from '../leases/stopped.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from './box.ts'
 import { timeOf, withClaim, type DirectRuntime } from './runtime.ts'
@@ -84,8 +84,7 @@ const endExpired = async (
     await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at })
     await finish(runtime, file, claim, 0)
   }
-  const isHeld = (await holdOn(runtime.context, record)) !== null
-  const next = canWake(lease, { hasName: lease.reuse_key !== null, isHeld }) ? `. ${wakeAdvice}` : '; create a new lease'
+  const next = canWake(lease, { hasName: lease.reuse_key !== null }) ? `. ${wakeAdvice}` : '; create a new lease'
   const files = (await canCopyFrom(runtime.context, record)) ? `. ${copyAdvice(lease.id)}` : ''
   return new LeaseholdError('lease_expired', `cannot renew ${lease.id}: ${why}${next}${files}`)
 }

@@ -6,7 +6,7 @@ import { hasStarted, notStarted, type Wake } from '../../model/lease/stopped.ts'
 import type { RepairOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { adoptedFrom, identityColumns, identityOf, updateAttempt } from '../../store/attempts.ts'
 import { providerOf } from '../context.ts'
-import { callOnBox, holdOn, type LeasedBox, readStopped, startBox } from '../leases/stopped.ts'
+import { callOnBox, type LeasedBox, readStopped, startBox } from '../leases/stopped.ts'
 import { requestOf } from '../provision/request.ts'
 import { type LeaseRecord, loadRecord } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
@@ -14,13 +14,13 @@ import type { DirectRuntime } from './runtime.ts'
 const recordIdentity = ({ context }: DirectRuntime, { attempt }: LeaseRecord, resource: ResourceIdentity): Promise<void> =>
   context.store.write((tx) => updateAttempt(tx, attempt.id, identityColumns(resource)))
 
-/** Null if no repair may be tried. A hold preserves the box as it is, and an adopted box's request is unknown. */
+/** Null if no repair may be tried, as for an adopted box, whose request is unknown. */
 const repairBox = async (runtime: DirectRuntime, record: LeaseRecord): Promise<RepairOutcome | null> => {
   const { context, guard } = runtime
   const { lease, attempt } = record
   const repair = providerOf(context, lease.provider).stopped?.repair
   const identity = identityOf(attempt)
-  if (!repair || identity === null || adoptedFrom(attempt) !== null || (await holdOn(context, record)) !== null) return null
+  if (!repair || identity === null || adoptedFrom(attempt) !== null) return null
   const nowMs = await context.store.now()
   const request = {
     ...requestOf(context, { ...record, fleet: null }, attempt, null, nowMs),
@@ -60,5 +60,5 @@ export const startDirect = async (runtime: DirectRuntime, record: LeaseRecord, f
   const started = await startBox(context, await loadRecord(runtime, record.lease.id), { direct, secretEnvironment: {} })
   if (repair?.kind !== 'repaired' || !hasStarted(started)) return started
   await recordIdentity(runtime, record, repair.resource)
-  return { outcome: 'repaired' }
+  return { ...started, outcome: 'repaired' }
 }

@@ -11,7 +11,7 @@ import { keepsFiles } from '../../model/lease/stopped.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { getLease } from '../leases/find.ts'
-import { callOnBox, hasLost, holdOn } from '../leases/stopped.ts'
+import { callOnBox, hasLost } from '../leases/stopped.ts'
 import { loadRemovals } from '../remove/load.ts'
 import { dueFactsOf } from './due.ts'
 import { deletionBlock, type LeaseRecord, loadRecord } from './record.ts'
@@ -43,8 +43,7 @@ const withExpiry = async (runtime: DirectRuntime, lease: LeaseView): Promise<Lea
   const dueAt = await cleanupAtOf(runtime, record)
   const isDeletable = dueAt !== null && (await deletionBlock(runtime, record, { notBefore: dueAt })) === null
   const cleanupAt = isDeletable ? iso(dueAt) : null
-  const isHeld = (await holdOn(runtime.context, record)) !== null
-  const wakes = canWake(lease, { hasName: record.lease.reuse_key !== null, isHeld, isLost: state === 'lost' })
+  const wakes = canWake(lease, { hasName: record.lease.reuse_key !== null, isLost: state === 'lost' })
   return { ...lease, expired: { box, cleanupAt, wakes } }
 }
 

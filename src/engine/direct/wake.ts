@@ -10,7 +10,7 @@ import { hasStarted, type Wake } from '../../model/lease/stopped.ts'
 import { retakeSlug } from '../../store/slugs.ts'
 import { leaseFacts } from '../facts.ts'
 import { hasCode } from '../leases/named-boxes.ts'
-import { callOnBox, holdOn, readStopped } from '../leases/stopped.ts'
+import { callOnBox, readStopped } from '../leases/stopped.ts'
 import { readBox, updateLabels } from './box.ts'
 import { type LeaseRecord, loadRecord, requireClaim } from './record.ts'
 import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
@@ -78,8 +78,6 @@ export const wakeDirect = (
     const { labels } = observed
     if (labels === null) return { outcome: 'failed', why: 'its labels cannot be read' }
     if (decideTouch(leaseFacts(record.lease), labels, {}, await timeOf(runtime)).kind === 'move') return { outcome: 'not-expired' }
-    const holdId = await holdOn(context, record)
-    if (holdId !== null) return { outcome: 'dead', why: `it has expired, and hold ${holdId} preserves it as it is` }
     const wake = await renewOrStart(runtime, record, request)
     // Renewed labels only delay a cleanup, and the reason of the failed wake is the more useful error.
     if ('why' in wake) await restoreLabels(runtime, leaseID, labels).catch(() => {})

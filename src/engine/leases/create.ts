@@ -14,7 +14,7 @@ import { jobMayEnter } from '../../model/oidc/job.ts'
 import { machineOf } from '../../store/instances.ts'
 import { isReuseName, reuseKey } from '../../model/lease/reuse.ts'
 import { withSuffix } from '../../model/lease/slug.ts'
-import type { LeaseView } from '../../model/wire/index.ts'
+import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import { compactedByLease } from '../../store/compacted.ts'
 import { appendEvents } from '../../store/events.ts'
 import { createRequest, leaseById, claimCreateRequest, liveLeases, type LeaseRow } from '../../store/leases.ts'
@@ -48,6 +48,7 @@ export interface Created {
   /** An identical earlier request created the lease. */
   replayed: boolean
   reused: boolean
+  started?: LeaseAnswer['started']
 }
 
 const freeSlug = async (tx: Tx, project: string, wanted: string): Promise<string> => {
@@ -304,7 +305,7 @@ const create = async (
   await context.catchUp()
   const reuse = reuseOf(actor, input, request, place, boxes)
   const examined = reuse && (await renewNamed(context, reuse))
-  const { lease, replayed, reused, view, notes, left } = await context.store.write(async (tx) => {
+  const { lease, replayed, reused, view, notes, left, started } = await context.store.write(async (tx) => {
     const capped = anyCap(context.caps)
     const project = await lockLivingProject(tx, actor, request.project, capped || reuse !== null)
     const isRepeated = reuse && requestKey !== null && (await createRequest(tx, requestKey))
@@ -312,7 +313,15 @@ const create = async (
     if (named?.kind === 'reused') {
       requireMayKeep(request, project)
       const [shown] = await leaseViews(tx, [named.row])
-      return { lease: named.row, replayed: false, reused: true, view: shown as LeaseView, notes: named.warnings, left: null }
+      return {
+        lease: named.row,
+        replayed: false,
+        reused: true,
+        view: shown as LeaseView,
+        notes: named.warnings,
+        left: null,
+        started: named.started,
+      }
     }
     if (usesSsh && asked.sshKey === null)
       bad(`sshPublicKey: backend "${place.backend.name}" is entered over SSH; send ${publicKeyFormat}`, sshKeyMissing)
@@ -347,7 +356,14 @@ const create = async (
   const isShortened = !replayed && !reused && lease.ttl_seconds < request.ttlSeconds && (input.ttlSeconds ?? 0) > 0
   const shortened = isShortened ? [`the TTL was set to ${lease.ttl_seconds} s, the maxTtl of project "${lease.project}"`] : []
   const warnings = [...request.warnings, ...shortened, ...notes, ...(reuse && left ? [await leaveNamed(context, reuse, left)] : [])]
-  return { lease: view, leaseToken: leaseToken(context.installation.secret, lease.id), warnings, replayed, reused }
+  return {
+    lease: view,
+    leaseToken: leaseToken(context.installation.secret, lease.id),
+    warnings,
+    replayed,
+    reused,
+    ...(started && { started }),
+  }
 }
 
 /**

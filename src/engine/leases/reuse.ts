@@ -16,9 +16,10 @@ import {
   type ReuseRequest,
   unappliedOptions,
 } from '../../model/lease/reuse.ts'
-import { copyAdvice, hasStarted, heldAdvice, notStarted, restartText, type Wake } from '../../model/lease/stopped.ts'
+import { copyAdvice, hasStarted, notStarted, restartText, stopAdvice, type Wake } from '../../model/lease/stopped.ts'
 import { isTreeName } from '../../model/lease/tree-name.ts'
 import type { Job } from '../../model/oidc/job.ts'
+import type { LeaseAnswer } from '../../model/wire/index.ts'
 import type { Config } from '../../providers/contract.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
@@ -30,7 +31,7 @@ import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { driftOf } from './drift.ts'
 import { hasCode, type NamedBoxes } from './named-boxes.ts'
-import { canCopyFrom, holdOn, isRenewable, type LeasedBox, readStopped } from './stopped.ts'
+import { canCopyFrom, isRenewable, type LeasedBox } from './stopped.ts'
 
 export interface Reuse extends ReuseRequest {
   key: string
@@ -117,10 +118,12 @@ const findNamed = async ({ store }: EngineContext, reuse: Reuse, now: number): P
 
 const boxName = ({ name }: Reuse, id: string): string => `the box ${isTreeName(name) ? 'of this work tree' : `"${name}"`} (${id})`
 
-const notWoken = (reuse: Reuse, id: string, why: string): LeaseholdError =>
+const deletionOf = ({ lease, instance }: LeasedBox): string => stopAdvice({ id: lease.id, services: instance.services })
+
+const notWoken = (reuse: Reuse, box: LeasedBox, why: string): LeaseholdError =>
   new LeaseholdError(
     'backend_unavailable',
-    `${boxName(reuse, id)} could not be reused: ${why}. It keeps its files, so retry. For a new box, delete this one with "leasehold stop ${id}"`,
+    `${boxName(reuse, box.lease.id)} could not be reused: ${why}. It keeps its files, so retry. For a new box, delete this one with ${deletionOf(box)}`,
   )
 
 /**
@@ -141,7 +144,7 @@ export const renewNamed = async (context: EngineContext, reuse: Reuse): Promise<
     const decision = decide()
     if (decision.kind !== 'reuse') return examined
     examined.wake = await boxes.renew(named, decision.renewal, reuse)
-    if (examined.wake.outcome === 'failed') throw notWoken(reuse, named.lease.id, examined.wake.why)
+    if (examined.wake.outcome === 'failed') throw notWoken(reuse, named, examined.wake.why)
     if (examined.wake.outcome === 'dead') return { ...examined, life: 'over' }
     return boxes.keepIsEndless && reuse.keep ? { ...examined, life: 'endless' } : examined
   } catch (error) {
@@ -170,7 +173,9 @@ const differencesOf = ({ attempt }: Named, has: CreateOnly, reuse: Reuse, drift:
 /** The box that has lost the name. Without `why`, it had expired, and its deletion was ordered. */
 type Left = LeasedBox & { why?: string }
 
-export type Taken = { kind: 'reused'; row: LeaseRow; warnings: string[] } | { kind: 'free'; left: Left | null }
+export type Taken =
+  | { kind: 'reused'; row: LeaseRow; warnings: string[]; started: LeaseAnswer['started'] }
+  | { kind: 'free'; left: Left | null }
 
 /**
  * The transaction must exclude the project's other creates. A lease that loses its name is not changed otherwise.
@@ -190,7 +195,7 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
   }
   const { id } = named.lease
   const box = boxName(reuse, id)
-  const next = `For a new box, ${isTreeName(reuse.name) ? '' : 'choose another name, or '}delete this one with "leasehold stop ${id}"`
+  const next = `For a new box, ${isTreeName(reuse.name) ? '' : 'choose another name, or '}delete this one with ${deletionOf(named)}`
   if (decision.kind === 'conflict') {
     const { differences, onlyKeyDiffers } = decision
     throw new LeaseholdError('reuse_conflict', `${box} cannot be reused: ${differences.join('; ')}. ${next}`, {
@@ -203,19 +208,14 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
   const differences = differencesOf(named, has, reuse, known?.drift ?? [])
   // A work tree's box routinely has longer timers, as after `run --detach`.
   const timers = isTreeName(reuse.name) ? [] : longerTimers(has, reuse.asked)
+  const started = known && hasStarted(known.wake) ? { ...known.wake, warning: restartText(id, known.wake) } : undefined
   const warnings = [
-    ...(known && hasStarted(known.wake) ? [restartText(id, known.wake.outcome)] : []),
+    ...(started ? [started.warning] : []),
     ...(decision.isShort ? [`${box} could not be extended, and ends in ${briefDuration(decision.leftMs)}`] : []),
     ...(differences.length > 0 ? [`${box} differs from a new one: ${differences.join('; ')}. ${next}`] : []),
     ...(timers.length > 0 ? [`${box} keeps its longer ${timers.join(' and ')}`] : []),
   ]
-  return { kind: 'reused', row: reuse.keep ? { ...named.lease, keep: 1 } : named.lease, warnings }
-}
-
-/** A hold prevents the start of a stopped Docker box, and its services' data can be reached only while it runs. */
-const adviceIfHeld = async (context: EngineContext, box: LeasedBox): Promise<string> => {
-  const holdId = box.lease.provider === 'docker' ? await holdOn(context, box) : null
-  return holdId !== null && (await readStopped(context, box)) !== null ? ` ${heldAdvice(box.lease.id, holdId)}.` : ''
+  return { kind: 'reused', row: reuse.keep ? { ...named.lease, keep: 1 } : named.lease, warnings, started }
 }
 
 /** Says what becomes of the box that has lost the name. */
@@ -226,8 +226,7 @@ export const leaveNamed = async (context: EngineContext, { name, boxes }: Reuse,
   // The new lease is committed, so this must not fail its request.
   const until = await boxes.leave(left).catch(() => null)
   const files = (await canCopyFrom(context, left)) ? ` ${copyAdvice(id)}.` : ''
-  const held = await adviceIfHeld(context, left).catch(() => '')
   const end =
-    until === null ? `It stays until you delete it, as with "leasehold stop ${id}"` : `Unless it is held, it is deleted after ${iso(until)}`
-  return `${opening} was not reused: ${left.why}.${files}${held} ${end}`
+    until === null ? `It stays until you delete it, as with ${deletionOf(left)}` : `Unless it is held, it is deleted after ${iso(until)}`
+  return `${opening} was not reused: ${left.why}.${files} ${end}`
 }

@@ -4,7 +4,7 @@ import { errorText } from '../../lib/redact.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
 import { isExpired } from '../../model/lease/clocks.ts'
 import { decideHeartbeat } from '../../model/lease/index.ts'
-import { type Contents, keepsFiles, notStarted, stoppedOf, type Wake, whyNotRestarted } from '../../model/lease/stopped.ts'
+import { type Contents, keepsFiles, notStarted, stoppedOf, type Wake } from '../../model/lease/stopped.ts'
 import { setupOf } from '../../model/provision/setup.ts'
 import { decideFailedStart } from '../../model/provision/start.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
@@ -43,7 +43,7 @@ export const callOnBox = async <T>(
 }
 
 /** The id of a hold on the box, or on anything that it belongs to. Null if there is none. */
-export const holdOn = async ({ store }: EngineContext, { lease, attempt }: LeasedBox): Promise<string | null> => {
+const holdOn = async ({ store }: EngineContext, { lease, attempt }: LeasedBox): Promise<string | null> => {
   const now = await store.now()
   const { holds } = await store.read((session) => readObstacles(session, now))
   return holdAmong(holds, holdTargetOf(lease, attempt))?.id ?? null
@@ -54,7 +54,7 @@ export const readStopped = async (context: EngineContext, box: LeasedBox): Promi
   const state = await callOnBox(context, box, ({ stopped }, identity, call) => stopped?.state(identity, box.config, call)).catch(() => null)
   if (!state || state === 'running') return null
   if (!providerOf(context, box.lease.provider).stopped?.start) return { why: 'it is no longer running' }
-  return { why: whyNotRestarted({ state, holdId: await holdOn(context, box) }) }
+  return { why: state === 'lost' ? 'it is no longer running, and its container was removed' : null }
 }
 
 /** False if the box cannot be read. */
@@ -73,11 +73,12 @@ const notRestarted = (why: string): string => `it is no longer running, and did 
 export const startBox = async (context: EngineContext, box: LeasedBox, request: StartRequest): Promise<Wake> => {
   const { instance, config } = box
   const whole = { ...request, ...(instance.setup !== null && { setup: setupOf(instance.setup, instance.ref) }) }
+  const holdID = await holdOn(context, box)
   try {
     const outcome = await callOnBox(context, box, ({ stopped }, identity, call) => stopped?.start?.(identity, whole, config, call))
     await refreshAccess(context, box.lease, box.attempt)
     if (outcome === undefined) return notStarted
-    if (typeof outcome === 'string') return { outcome }
+    if (typeof outcome === 'string') return { outcome, ...(holdID !== null && { holdID }) }
     if ('refusal' in outcome) return { outcome: 'dead', why: notRestarted(errorText(outcome.refusal)) }
     const decision = decideFailedStart(outcome.failure, request.direct ? 'direct' : 'coordinated')
     return { outcome: decision === 'refuse' ? 'dead' : 'failed', why: notRestarted(errorText(outcome.failure.reason)) }

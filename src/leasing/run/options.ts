@@ -15,6 +15,8 @@ export interface PrepareOptions extends Omit<UseOptions, 'as'> {
   /** The command's name in `.leasehold.yml`, for the event feed. */
   job?: string | undefined
   sync?: SyncOptions | null
+  /** When the sync's summary is reported. Default: `always`. */
+  summary?: 'always' | 'if-large'
   /** Runs after the sync. */
   install?: Install | undefined
 }

@@ -13,15 +13,12 @@ export const isWakeable = ({ provider, reuse }: Reusable): boolean => provider =
 interface WakeFacts {
   /** False once a newer box has taken the work tree's name. */
   hasName: boolean
-  /** A hold preserves the box as it is. */
-  isHeld: boolean
   /** A read of the box found that it can be neither started nor repaired. */
   isLost?: boolean
 }
 
 /** Whether a run with unchanged options would start the expired box again. */
-export const canWake = (lease: Reusable, { hasName, isHeld, isLost }: WakeFacts): boolean =>
-  isWakeable(lease) && hasName && !isHeld && !isLost
+export const canWake = (lease: Reusable, { hasName, isLost }: WakeFacts): boolean => isWakeable(lease) && hasName && !isLost
 
 export const wakeAdvice = 'To start it again, repeat your run in its work tree, or use "leasehold warmup --reuse ." with the same options'
 

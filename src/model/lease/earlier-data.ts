@@ -41,7 +41,9 @@ export const earlierDataText = (created: LeaseView, earlier: LeaseView, end: Dat
     overdue: `the next run's cleanup, unless you first run "leasehold hold add ${earlier.id} --reason TEXT"`,
   }
   const until = end.kind === 'timed' ? iso(end.at) : events[end.kind]
-  const isUsable = earlier.state === 'active' && end.kind !== 'held' && earlier.expired?.wakes !== false
-  const undo = isUsable && changesOf(created, earlier).length > 0 ? 'Undo the change to use that box again. ' : ''
+  const isUsable = earlier.state === 'active' && earlier.expired?.wakes !== false
+  // A new branch is no mistake to undo.
+  const undo =
+    isUsable && changesOf(created, earlier).some((aspect) => aspect !== 'branch') ? 'Undo the change to use that box again. ' : ''
   return `The earlier data stays in ${box} until ${until}. ${undo}To copy the data, see "Carry a database over" in docs/guide/docker.md`
 }

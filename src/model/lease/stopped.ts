@@ -3,9 +3,15 @@
 /** `resumed`: the box was paused. `repaired`: it got new containers on its volumes. */
 export type Started = 'restarted' | 'resumed' | 'repaired'
 
+export interface Start {
+  outcome: Started
+  /** A hold on the box, which blocks only its deletion. */
+  holdID?: string
+}
+
 /** The answer of the API. */
 export type Stopped =
-  | { outcome: Started }
+  | Start
   /** Its files can be read through the access that comes with this. */
   | { outcome: 'readable' }
   | { outcome: 'dead'; why: string }
@@ -14,7 +20,7 @@ export type Stopped =
 export type Wake =
   /** The box needed no start, or the caller's next request will report why it gets none. */
   | { outcome: 'not-started' }
-  | { outcome: Started }
+  | Start
   /** A retry may succeed, so the box keeps its reuse name. */
   | { outcome: 'failed'; why: string }
   /** The reason is lasting, so a reuse takes a new box. */
@@ -22,7 +28,7 @@ export type Wake =
 
 export const notStarted = { outcome: 'not-started' } as const
 
-export const hasStarted = (wake: Wake): wake is { outcome: Started } => wake.outcome !== 'not-started' && !('why' in wake)
+export const hasStarted = (wake: Wake): wake is Start => wake.outcome !== 'not-started' && !('why' in wake)
 
 /** A caller that names its box cannot take another, so any failure ends its command. Null if the box needed no start. */
 export const stoppedOf = (wake: Wake): Stopped | null => {
@@ -36,19 +42,6 @@ export const keepsFiles = ({ provider }: { provider: string }): boolean => provi
 /** What a box stores: the files of its working folder, and the data of its services. */
 export type Contents = 'files' | 'service-data'
 
-export interface RestartFacts {
-  /** `lost`: it cannot be started again. */
-  state: 'stopped' | 'lost'
-  /** A hold preserves the box as it is. A freeze only blocks deletions. */
-  holdId: string | null
-}
-
-/** For a box that is kept or has not expired. Null if it is started again. */
-export const whyNotRestarted = ({ state, holdId }: RestartFacts): string | null => {
-  if (state === 'lost') return 'it is no longer running, and its container was removed'
-  return holdId === null ? null : `it is no longer running, and hold ${holdId} prevents its restart until you lift that`
-}
-
 const startTexts: Record<Started, string> = {
   resumed: 'was paused, and was resumed',
   restarted: 'had stopped, and was started again: it has its files, but its processes are gone',
@@ -56,10 +49,11 @@ const startTexts: Record<Started, string> = {
     "had lost containers, as after a prune, and got new ones from the current images: it has its working folder and its services' volumes, but no other file of those containers",
 }
 
-export const restartText = (leaseID: string, outcome: Started): string => `the box of ${leaseID} ${startTexts[outcome]}`
+export const restartText = (leaseID: string, { outcome, holdID }: Start): string =>
+  `the box of ${leaseID} ${startTexts[outcome]}${holdID === undefined ? '' : `. It is still held by ${holdID}`}`
 
-/** Retaining comes first, because an expired box is not started again, and only the hold protects it from cleanup. */
-export const heldAdvice = (leaseID: string, holdId: string): string =>
-  `To enter it and reach its services' data, run "leasehold stop ${leaseID} --retain", "leasehold hold remove ${holdId}" and "leasehold ssh ${leaseID}"`
+/** Names `stop` as advice, and what it deletes besides the box. */
+export const stopAdvice = ({ id, services }: { id: string; services?: unknown }): string =>
+  `"leasehold stop ${id}"${services ? " (this also deletes its services' data)" : ''}`
 
 export const copyAdvice = (leaseID: string): string => `Copy its files with "leasehold cp ${leaseID}:PATH ."`

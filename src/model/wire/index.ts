@@ -4,6 +4,7 @@
  *
  * `scripts/wire-types.ts` generates the other files of this folder, except `handwritten.ts` and `runs.ts`, from the API's schemas.
  */
+import type { Start } from '../lease/stopped.ts'
 import type { Role } from './dashboard.ts'
 import type { Capped, LeaseState, LeaseView } from './leases.ts'
 
@@ -28,6 +29,8 @@ export interface LeaseAnswer {
   warnings?: string[]
   /** The warnings about caps, as data. */
   capped?: Capped[]
+  /** The warning that the reused box was started again, as data. */
+  started?: (Start & { warning: string }) | undefined
   /** The request's `reuse` named this existing lease. */
   reused?: boolean
 }
