@@ -46,6 +46,7 @@ const releaseOnly = [
   'test/modes/{advice,day,extension,week}.test.ts',
   'test/prune/chart/real-swarm.test.ts',
   'test/compat/boxes.test.ts',
+  'test/system/restore-guide.test.ts',
   'test/system/services-kill.test.ts',
   'test/providers/docker/engines.test.ts',
   'test/prune/loop/real-adoption.test.ts',
@@ -73,10 +74,10 @@ const partlyRelease = [
   'test/leasing/endings.test.ts',
   'test/modes/{earlier-data,repair,rules,waking,work-day}.test.ts',
   'test/simulation/prune.test.ts',
-  'test/simulation/outside/worlds.test.ts',
+  'test/simulation/{outside,restore}/worlds.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/{cli/boxes,conformance}/docker.test.ts',
-  'test/providers/{cloud/user-data,docker/image,gcp/fidelity}.test.ts',
+  'test/providers/{azure/spot,cloud/user-data,docker/image,gcp/fidelity}.test.ts',
   'test/simulation/engine/{worlds,forecasts}.test.ts',
 ]
 

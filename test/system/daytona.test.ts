@@ -117,7 +117,18 @@ withGateway('daytona', () => {
     expect(daytona.sandboxes.size).toBe(1)
   })
 
-  it('reports a copy and a failed deletion, and writes the API key nowhere', async () => {
+  it('does not call a hidden sandbox deleted, in backend test or stop', async () => {
+    await setUp('direct')
+    daytona.deletionsFail = true
+    const tested = await box.cli(['backend', 'test', 'daytona', '--yes'])
+    expect(tested).toMatchObject({ status: 1, out: expect.stringMatching(/^failed +delete.*hidden.*the runner is unreachable/m) })
+    await warmUp()
+    const stopped = await box.cli(['stop', id])
+    expect(stopped).toMatchObject({ status: 0, out: expect.stringContaining('hid its box'), err: expect.stringContaining('unreachable') })
+    expect(await ok('explain', id)).not.toContain('provider confirmed')
+  })
+
+  it('reports a copy and a hidden sandbox, and writes the API key nowhere', async () => {
     await setUp('brokered', { marginSeconds: 0 })
     await warmUp()
     const [sandbox] = daytona.sandboxes.values()
@@ -129,9 +140,9 @@ withGateway('daytona', () => {
     const faults = [refusal(409, `state change in progress for ${apiKey}`)]
     daytona.inject(({ method }) => method === 'DELETE' && faults.pop())
     await ok('stop', id, '--no-wait')
-    await until(async () => (await ok('status', id, '--json')).includes('the runner is unreachable'), 'the failure is reported', 60_000)
-    const [lease] = JSON.parse(await ok('list', '--json'))
-    expect([lease.cleanup.state === 'gone', copy.state]).toEqual([false, 'started'])
+    await until(async () => JSON.parse(await ok('status', id, '--json')).cleanup.state === 'gone', 'the removal ends', 60_000)
+    expect(await ok('receipt', id)).toMatch(/Hidden by the provider, not deleted.*the runner is unreachable/s)
+    expect(copy.state).toBe('started')
     const events = await ok('events', '--json')
     // The coordinator renames its temporary mark files at any moment.
     const files = readdirSync(root, { withFileTypes: true }).filter((one) => one.isFile() && !one.name.includes('.mark.'))

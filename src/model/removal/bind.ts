@@ -61,7 +61,11 @@ const differsFromPlan = (removal: Removal, provider: ProviderFacts, known: reado
 
 /** A failed read, a sign or a changed orphan stops the whole group. Which attachments are foreign shows only once the group is read. */
 const checkKnown = (facts: Facts, provider: ProviderFacts, states: MemberStates): Step | null => {
-  for (const { member, state } of states) if (state.kind === 'failed') return fail(facts, state.error, state.contradiction && member)
+  for (const { member, state } of states) {
+    if (state.kind !== 'failed') continue
+    const why = member.kind === provider.ownerKind ? state.error : `group member ${named(member)}: ${state.error}`
+    return fail(facts, why, state.contradiction && member)
+  }
   const [changed] = states.flatMap(({ state }) => (state.kind === 'present' && state.changed !== null ? [state.changed] : []))
   const present = presentAmong(states)
   const unattached = present.map((found) => ({ ...found, attachedTo: [], leavesBehind: [] }))
@@ -150,7 +154,11 @@ const checkShape = (facts: Facts, { topology, ownerKind }: ProviderFacts, survey
   )
   const accounted = [...acknowledged, ...earlier, ...(continues ? absent.map(({ identity }) => identity) : [])]
   const lacks = (kind: string): boolean => ![...members, ...accounted].some((one) => one.kind === kind)
-  const question = { entrance: removal.kind === 'orphan' ? 'found' : 'ended', recorded: companionsOf(removal) } as const
+  const question = {
+    entrance: removal.kind === 'orphan' ? 'found' : 'ended',
+    recorded: companionsOf(removal),
+    mayBeIncomplete: removal.attempt.requested.isNewerThanBackup === true,
+  } as const
   // A new group may still gain companions, so it is not bound as incomplete.
   const absentKinds = continues && !isNew && topology ? requiredKinds(topology, question).filter(lacks) : []
   const gone = [...accounted, ...absentKinds.map((kind) => ({ kind, nativeId: null }))]
