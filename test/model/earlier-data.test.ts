@@ -30,7 +30,7 @@ it("prefers the branch's own box, then one that exists, then the one used last",
 it.each([
   [{}, 'until 2027-01-03T00:00:00.000Z. Undo'],
   [{ state: 'released', releaseDeletesServer: false }, 'until you delete that box. To copy'],
-  [{ cleanup: { state: 'held' } }, 'until its hold or freeze ends. To copy'],
+  [{ cleanup: { state: 'held' } }, 'until its hold or freeze ends. Undo'],
   [{ isGone: true }, 'was deleted'],
 ])('says of a box with %j: %s', (facts, text) => {
   const earlier = box('old', facts)

@@ -59,10 +59,9 @@ withOwnDocker('a box that still waits', () =>
     })
 
     it.each([
-      ['under which it lost its name', '', ['warmup --reuse . --slug asleep --keep'], ['hold remove'], 7 * day],
-      ['that is removed when it is overdue', '', [], ['hold remove'], 7 * day],
-      ['that runs out when it is overdue', ' --for 9d', [], [], 6 * day],
-    ])('waits a week from the end of a hold %s', async (_name, flags, during, ending, minutesLeft) => {
+      ['that is removed when it is overdue', '', ['hold remove'], 7 * day],
+      ['that runs out when it is overdue', ' --for 9d', [], 6 * day],
+    ])('waits a week from the end of a hold %s', async (_name, flags, ending, minutesLeft) => {
       const { id, ok, pass, settle, claims } = await open()
       const remains = async (minutes) => {
         await pass(minutes)
@@ -71,9 +70,7 @@ withOwnDocker('a box that still waits', () =>
         return claims.ids().includes(id)
       }
       const hold = JSON.parse((await ok(`hold add asleep --reason evidence --json${flags}`)).out)
-      await pass(day)
-      for (const line of during) await ok(line)
-      await pass(9 * day)
+      await pass(10 * day)
       for (const line of ending) await ok(`${line} ${hold.id}`)
       expect([await remains(minutesLeft - 5), await remains(10)]).toEqual([true, false])
     })

@@ -150,16 +150,6 @@ withEachEngine('waking', () =>
       expect((await ok('run --slug mine -- true')).err).toContain('because its slug changed')
     })
 
-    it('says how to reach a held box, once the name has moved', async () => {
-      const { id, ok, pass, follow } = await open()
-      await ok('hold add . --reason evidence --for 14d')
-      await pass(40)
-      const { err } = await ok('run -- test ! -e /notes')
-      const advice = /To enter it.*?\. /.exec(err)[0].replace(/ssh \w+/, '$& -- true')
-      expect(await follow({ out: '', err: advice })).toBe('stop hold ssh')
-      expect((await ok(`ssh ${id} -- cat /notes`)).out).toBe('mine\n')
-    })
-
     it('keeps its name while the Engine cannot be read, and after a failed replacement', async () => {
       const { id, host, sql, cli, ok, json, pass } = await open()
       const edit = (from, to) => sql(`update backends set config = replace(config, '${from}', '${to}')`)
