@@ -100,7 +100,12 @@ withOwnDocker('earlier data', () =>
       await sleepAndPrune()
       expect(await ok(select)).toMatchObject({ out: '42\n', err: expect.stringMatching(/warning: .*got new ones.* held by hd_/) })
       await ok('hold remove .')
-      const said = [await ok('run --detach -- sleep 600'), await ok('kill .'), await cli('logs . --follow --stop'), await ok('warmup --slug other')]
+      const said = [
+        await ok('run --detach -- sleep 600'),
+        await ok('kill .'),
+        await cli('logs . --follow --stop'),
+        await ok('warmup --slug other'),
+      ]
       const text = said.map(({ err }) => err).join('')
       expect(text).toContain(`"leasehold kill ${id}"`)
       expect(text).toContain("deletes its services' data")

@@ -179,7 +179,10 @@ withEachEngine('both modes', () =>
       expect(await cli('cp dev:nothing .')).toMatchObject({ status: 1, err: expect.stringContaining('No such file') })
       await ok('hold add dev --reason evidence')
       expect([await read('dev', 'out/a.log'), await boxes()]).toEqual(['1\n', { one: 'stopped' }])
-      expect(await ok('run --reuse dev -- cat out/a.log')).toMatchObject({ out: '1\n', err: expect.stringMatching(/processes are gone.* held by hd_/) })
+      expect(await ok('run --reuse dev -- cat out/a.log')).toMatchObject({
+        out: '1\n',
+        err: expect.stringMatching(/processes are gone.* held by hd_/),
+      })
       await ok('hold remove dev')
 
       await reboot()
