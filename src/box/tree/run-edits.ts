@@ -4,8 +4,7 @@ import { dirname, join } from 'node:path'
 import type { Signature } from '../../model/repo/sync.ts'
 import { replaceFile } from '../../store/replace-file.ts'
 import type { SyncRecord } from './record.ts'
-import type { Synced } from './sync.ts'
-import type { Pairing } from './turn.ts'
+import type { Pairing, Turn } from './turn.ts'
 
 /** It applies only while both signatures are current, so a later write or sync of the file ends it. */
 type RunEdit = [path: string, sent: Signature | null, inBox: Signature | null]
@@ -13,7 +12,7 @@ type RunEdit = [path: string, sent: Signature | null, inBox: Signature | null]
 const fileOf = ({ record }: Pairing): string => join(dirname(record), 'run-edits.json')
 
 /** Call it after the command, while the run's session is open. */
-export const recordRunEdits = async (pairing: Pairing, { session, record }: Synced): Promise<void> => {
+export const recordRunEdits = async (pairing: Pairing, { session, record }: Pick<Turn, 'session' | 'record'>): Promise<void> => {
   const changed = new Map<string, Signature | null>()
   await session.list([], record.sent, changed)
   for (const path of record.spared) changed.delete(path)
