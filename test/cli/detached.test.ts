@@ -123,6 +123,7 @@ it.each([
   if (status === 125) await until(async () => (await cli('logs', 'box')).out !== '', 'it prints')
   if (status === 125) writeFileSync(join(operator.data, 'seen'), '')
   expect(await cli('logs', 'box', '--follow')).toMatchObject({ status, out: 'after\n' })
+  await cli('kill', 'box')
 })
 
 it('lets other code pass a secret on stdin, which no file keeps, and wait for the end', async () => {

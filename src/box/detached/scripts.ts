@@ -16,7 +16,7 @@ export const unwritableStatus = 73
 
 /**
  * Arguments: the places, the lines for `about` and `purpose`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
- * file. A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
+ * file. The previous command's processes get a second to end. A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
  */
 export const startScript = `${locate}
 _lh_about=$1 _lh_purpose=$2 _lh_session=$3
@@ -27,6 +27,10 @@ ${turnFunctions}
 _lh_take_turn "$_lh_place-start" || exit ${unwritableStatus}
 _lh_find_job
 [ -s "$_lh_job/status" ] || ! _lh_alive || exit ${busyStatus}
+! (
+${processes}
+session_processes > /dev/null && sleep 1 && session_processes > /dev/null
+) || exit ${busyStatus}
 _lh_delete_job() { rm -rf \${_lh_stored:+"$_lh_stored"} "$_lh_place"; }
 _lh_make_job() {
   _lh_job=$_lh_place
