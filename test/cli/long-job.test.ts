@@ -7,7 +7,7 @@ import { modes, openComputer, slow } from '../modes/world.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
 import { rowsOfTier, tier } from '../support/tiers.ts'
 import { boxAt, inProcess } from './boxes/box.ts'
-import { backgroundWriter, detachJob, instantFailure, mishaps } from './boxes/long-job.ts'
+import { backgroundServer, backgroundWriter, detachJob, instantFailure, mishaps } from './boxes/long-job.ts'
 
 describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mode) => {
   const open = async () => {
@@ -17,6 +17,7 @@ describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mo
 
   it('is released after an instant failure', async () => instantFailure(await open(), []))
   it('stays while a process that it has started runs', async () => backgroundWriter(await open(), []))
+  it('admits no second job until such a process is killed', async () => backgroundServer(await open(), []))
 
   it('is released in spite of a process that has left its session and keeps its output open', async () => {
     const job = await detachJob(await open(), [], `setsid sh -c 'touch left; exec sleep 600' & until [ -e left ]; do sleep 0.1; done`)

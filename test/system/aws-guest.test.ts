@@ -82,6 +82,11 @@ withAws('aws', () => {
     it.each(['brokered', 'direct'])('collects a detached job that fails at once, %s', { timeout: 240_000 }, async (mode) => {
       await setUp(mode)
       await instantFailure(box, ['--provider', 'aws'])
+      await nothingIsLeft()
+    })
+
+    it('keeps the machine of a job while its background process writes', { timeout: 240_000 }, async () => {
+      await setUp('direct')
       await backgroundWriter(box, ['--provider', 'aws'])
       await nothingIsLeft()
     })

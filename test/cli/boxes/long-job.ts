@@ -55,7 +55,9 @@ export const backgroundWriter = async (box, flags) => {
   await job.ok(`run --id ${job.id} -- sh -c`, 'touch go; until grep -q rest model; do sleep 0.1; done')
   expect(await job.collect('model')).toMatchObject({ status: 0, err: expect.not.stringContaining('warning') })
   expect([job.read('model'), await job.state()]).toEqual(['first\nrest\n', 'released'])
+}
 
+export const backgroundServer = async (box, flags) => {
   const server = await detachJob(box, flags, 'timeout 600 sleep 600 > /dev/null 2>&1 &')
   expect(await server.collect()).toMatchObject({ status: 0, err: expect.stringContaining('sleep (process') })
   const second = await box.cli(['run', '--id', server.id, '--detach', '--', 'true'])
