@@ -1,5 +1,5 @@
 /**
- * The scripts that run and read a detached command. Its folder holds `about`, `folder`, `pid`, `init`, `began`, the output in numbered segments `out.N`, and at the
+ * The scripts that run and read a detached command. Its folder holds `about`, `purpose`, `folder`, `pid`, `init`, `began`, the output in numbered segments `out.N`, and at the
  * end `status`. Variables have private names wherever the command would inherit them.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
@@ -8,24 +8,29 @@ import { quote } from '../../lib/shell-variables.ts'
 import { turnFunctions } from '../turns.ts'
 
 const locate = shellScript('./locate.sh', import.meta.url)
+const processes = shellScript('./processes.sh', import.meta.url)
 const supervisor = shellScript('./supervise.sh', import.meta.url)
 
 export const busyStatus = 75
 export const unwritableStatus = 73
 
 /**
- * Arguments: the places, the line for `about`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
- * file. A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
+ * Arguments: the places, the lines for `about` and `purpose`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
+ * file. The previous command's processes get a second to end. A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
  */
 export const startScript = `${locate}
-_lh_about=$1 _lh_session=$2
-shift 2
+_lh_about=$1 _lh_purpose=$2 _lh_session=$3
+shift 3
 ${lookUpCommand}
 _lh_input=$(cat; echo .)
 ${turnFunctions}
 _lh_take_turn "$_lh_place-start" || exit ${unwritableStatus}
 _lh_find_job
 [ -s "$_lh_job/status" ] || ! _lh_alive || exit ${busyStatus}
+! (
+${processes}
+session_processes > /dev/null && sleep 1 && session_processes > /dev/null
+) || exit ${busyStatus}
 _lh_delete_job() { rm -rf \${_lh_stored:+"$_lh_stored"} "$_lh_place"; }
 _lh_make_job() {
   _lh_job=$_lh_place
@@ -33,7 +38,8 @@ _lh_make_job() {
   ln -s "$_lh_stored" "$_lh_job" 2> /dev/null || _lh_job=$_lh_stored
 }
 _lh_delete_job && _lh_make_job && (
-  pwd -P | cat > "$_lh_job/folder" && cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began && echo "$_lh_about" | cat > about
+  pwd -P | cat > "$_lh_job/folder" && cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began &&
+    printf '%s\\n' "$_lh_purpose" | cat > purpose && echo "$_lh_about" | cat > about
 ) || { _lh_delete_job; exit ${unwritableStatus}; }
 set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$@"
 ! env --default-signal=INT,QUIT true 2> /dev/null || set -- env --default-signal=INT,QUIT "$@"
@@ -83,31 +89,35 @@ if [ "$2" = undo ]; then rmdir "$_lh_job/reported"; elif mkdir "$_lh_job/reporte
 
 /**
  * Arguments: the places, the seconds between SIGTERM and SIGKILL, and `replace` or `stop`. A replacement is noted first, so that no
- * follower takes the status for the end of the lease's work. Prints `killed` once the process group is gone. A pid can be
- * reused, so the process must name the folder, as this script does. SIGKILL also ends the supervisor, so this writes the status instead.
+ * follower takes the status for the end of the lease's work. Prints `killed` once the process group and the rest of its session are gone.
+ * A pid can be reused, so the supervisor must name the folder. SIGKILL also ends the supervisor, so this writes the status instead.
  */
 export const killScript = `${locate}
+${processes}
 [ "$2" != replace ] || touch "$_lh_job/superseded" 2> /dev/null
-_lh_alive || exit 0
-names_folder() {
-  case $({ tr '\\0' ' ' < "/proc/$1/cmdline" || ps -ww -o command= -p "$1"; } 2> /dev/null) in *"$_lh_job"* | *"$_lh_place"*) return 0 ;; esac
-  return 1
-}
-names_folder "$_lh_pid" || ! names_folder $$ || exit 0
-group=$_lh_pid
-kill -0 "-$group" 2> /dev/null || group=$({ cut -d ' ' -f 5 "/proc/$group/stat" || ps -o pgid= -p "$group"; } 2> /dev/null | tr -d ' ')
-[ "\${group:-0}" -gt 1 ] || { echo 'its process group is unknown' >&2; exit 1; }
+group=''
+if _lh_alive && { names_folder "$_lh_pid" || ! names_folder $$; }; then
+  group=$_lh_pid
+  kill -0 "-$group" 2> /dev/null || group=$({ cut -d ' ' -f 5 "/proc/$group/stat" || ps -o pgid= -p "$group"; } 2> /dev/null | tr -d ' ')
+  [ "\${group:-0}" -gt 1 ] || { echo 'its process group is unknown' >&2; exit 1; }
+fi
+is_running() { { [ -n "$group" ] && kill -0 "-$group"; } || session_processes > /dev/null; } 2> /dev/null
+is_running || exit 0
+signal_all() {
+  members=$(session_processes | while read -r member _; do read_process "$member" && [ "$stat_group" != "$group" ] && echo "$member"; done)
+  kill "-$1" \${group:+"-$group"} $members
+} 2> /dev/null
 gone_within() {
   end=$(($(date +%s) + $1))
-  while kill -0 "-$group" 2> /dev/null; do
+  while is_running; do
     [ "$(date +%s)" -le "$end" ] || return 1
     sleep 0.05 2> /dev/null || sleep 1
   done
 }
 cd "$_lh_job" || exit
-kill -TERM "-$group" 2> /dev/null
+signal_all TERM
 if ! gone_within "$1"; then
-  kill -KILL "-$group" 2> /dev/null
+  signal_all KILL
   gone_within 5 || { echo 'a process is still running after SIGKILL' >&2; exit 1; }
 fi
 now=$(date +%s)

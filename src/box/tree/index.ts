@@ -9,11 +9,11 @@ import type { Install } from '../../model/repo/defaults.ts'
 import { hasOtherCodeSince, wereReplacedSince } from '../../model/repo/sharing.ts'
 import { isReadCurrent } from '../../model/repo/sync.ts'
 import { isOfUnfinishedRun, type UnsavedEdits } from '../../model/repo/unsaved.ts'
+import { isNewHint } from '../../store/hints.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { BoxError, hasCode } from '../errors.ts'
 import { installIfChanged } from '../install.ts'
-import { reportTransfer } from '../transfer/report.ts'
 import { readSyncTree, type SyncOptions } from '../transfer/sync-options.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isProcessBox } from '../transport.ts'
@@ -25,6 +25,7 @@ import { checkoutFolder, pairingOf } from './pairing.ts'
 import type { SyncRecord } from './record.ts'
 import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
 import { returnEarlierEdits } from './return.ts'
+import { recordRunEdits } from './run-edits.ts'
 import { watchPlainCommands } from './running.ts'
 import type { Run } from './session.ts'
 import type { OwnRun } from './sync-back.ts'
@@ -35,10 +36,12 @@ import { isCurrent } from './update.ts'
 
 export interface TreeOptions {
   sync: SyncOptions
+  /** When the sync's summary is reported. Default: `always`. */
+  summary?: 'always' | 'if-large' | undefined
   install?: Install | undefined
   /** For the install. */
   variables: Record<string, string>
-  /** The checkout's first sync names an ignored `.env`. */
+  /** The checkout's first sync names an ignored `.env`, once for each work tree. */
   hintsAtEnvFile?: boolean
   /** No command has run in the box yet. */
   isUnused: boolean
@@ -74,6 +77,8 @@ export interface Tree {
   returning?: { by: OwnRun; entry: UnsavedEdits } | undefined
   /** Call it between the run's command and `release`. Never rejects. @param downloads paths and patterns to leave out */
   nameNewFiles?(downloads: readonly string[], signal: AbortSignal): Promise<void>
+  /** Like `nameNewFiles`. It is set only beside a detached command, whose files the run's edits must not pass for. */
+  recordEdits?: ((signal: AbortSignal) => Promise<void>) | undefined
   /**
    * Never rejects, and can be called again.
    * @param endWord from the end of the run's command. If it shows that no sync has followed, the box's answer is not awaited
@@ -116,9 +121,10 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
     const needsHint = options.hintsAtEnvFile && !existsSync(pairing.record)
     const syncing = connection.retrying(session.signal, (shell) => syncTree(shell, readTree, pairing, run))
     const synced = await context.reporter.during('sync', syncing)
-    reportTransfer(context.reporter, synced)
+    if (options.summary !== 'if-large' || synced.isLarge) context.reporter.info(synced.summary)
+    for (const text of synced.warnings) context.reporter.warn(text, 'transfer')
     const envFiles = needsHint ? await findIgnoredEnvFiles(root, context.environment, synced.prefix) : []
-    if (envFiles.length > 0) context.reporter.info(ignoredEnvText(envFiles))
+    if (envFiles.length > 0 && isNewHint(context.claims, root, 'env-file')) context.reporter.info(ignoredEnvText(envFiles))
     return synced
   } catch (error) {
     signal.throwIfAborted()
@@ -179,18 +185,23 @@ const watchableOf = ({ tree, record, session }: Synced): Watchable => ({
   wereFilesReplaced: async () => wereReplacedSince(record, (await session.poll()).history) === true,
 })
 
-const newFilesNamer =
-  (pairing: Pairing, synced: Synced): NonNullable<Tree['nameNewFiles']> =>
-  async (downloads, signal) => {
-    const deadline = AbortSignal.timeout(releaseMs)
-    try {
-      await unlessAborted(reportNewFiles(pairing, synced, downloads), AbortSignal.any([signal, deadline]))
-    } catch (error) {
-      // A listing that is still under way would take the answer to the release.
-      if (signal.aborted || deadline.aborted) synced.session.cancel()
-      if (!signal.aborted) pairing.warn(`could not check the box for new files: ${messageOf(error)}`)
-    }
+/** Reads the box after the run's command. A failure is only a warning. @param what completes "could not" */
+const afterCommand = async (
+  pairing: Pairing,
+  { session }: Synced,
+  what: string,
+  reading: Promise<void>,
+  signal: AbortSignal,
+): Promise<void> => {
+  const deadline = AbortSignal.timeout(releaseMs)
+  try {
+    await unlessAborted(reading, AbortSignal.any([signal, deadline]))
+  } catch (error) {
+    // A listing that is still under way would take the answer to the release.
+    if (signal.aborted || deadline.aborted) session.cancel()
+    if (!signal.aborted) pairing.warn(`could not ${what}: ${messageOf(error)}`)
   }
+}
 
 /** A due install needs the files that an earlier one changed restored, and must not write into another run's `--sync-back`. */
 const installAfter = async (
@@ -236,9 +247,13 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
       return 'sync-first'
     }
     const returning = await returningOf(context, connection, synced, options)
-    const { processFile } = await session.facts
+    const { processFile, detached } = await session.facts
     const watchable = options.run?.watches ? watchableOf(synced) : undefined
-    const nameNewFiles = newFilesNamer(pairingOf(context, connection), synced)
+    const pairing = pairingOf(context, connection)
+    const nameNewFiles: Tree['nameNewFiles'] = (downloads, until) =>
+      afterCommand(pairing, synced, 'check the box for new files', reportNewFiles(pairing, synced, downloads), until)
+    const recordEdits: Tree['recordEdits'] = (until) =>
+      afterCommand(pairing, synced, "record the command's edits", recordRunEdits(pairing, synced), until)
     return {
       subfolder: synced.prefix,
       record,
@@ -247,6 +262,7 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
       watchable,
       returning,
       nameNewFiles,
+      recordEdits: detached && recordEdits,
       release,
       abandon,
     }
