@@ -86,7 +86,9 @@ const client = async (
     if (random() < 0.7) {
       mine.told = 'release-asked'
       const released = await call('POST', `/v1/leases/${mine.id}/release`, { delete: true })
-      if (released?.status === 200 && mine.told === 'release-asked') mine.told = 'released'
+      // A kill can fail a create that was still under way, and a release leaves such a lease failed.
+      const hasFailed = made.status === 202 && released?.body.lease?.state === 'failed'
+      if (released?.status === 200 && !hasFailed) mine.told = 'released'
     }
   }
 }
