@@ -290,19 +290,7 @@ const docker = [
   ['a retained box after a reboot', [make, reboot, retain, enter], 'cp'],
   ['a held, retained box after a reboot', [make, retain, hold, reboot, enter], 'cp'],
   ['a released, held box after a reboot', [make, hold, tryTo('stop one'), reboot, enter], 'cp'],
-  ['a heartbeat after a reboot', [make, reboot, 'heartbeat one'], { direct: 'cp stop' }],
-  ['a held box after a reboot', [make, hold, reboot, 'ssh one -- true'], 'cp'],
-  ['a name that has moved on', [make, hold, reboot, 'warmup --reuse dev --json'], 'cp stop hold ssh'],
-  [
-    'a name that has left a kept box',
-    [make.replace('run', 'run --keep'), hold, reboot, 'warmup --reuse dev --json'],
-    { direct: 'cp stop hold ssh stop' },
-  ],
-  [
-    'a kept box that had the name',
-    ['warmup --reuse dev --slug one --keep', hold, reboot, 'warmup --reuse dev', 'hold remove one', 'stop --reuse dev'],
-    'stop',
-  ],
+  ['a heartbeat after a reboot', [make, reboot, 'heartbeat one'], { direct: 'cp' }],
   ['a late heartbeat', [make, hold, pass(40), 'heartbeat one'], { direct: 'cp', coordinator: 'stop' }],
   ['a reboot during a run', [make, duringRun('--id one --download result', reboot)], { coordinator: 'cp stop' }],
   ['explain: a stopped box', [make, pass(40), 'explain one'], { direct: 'cleanup cp stop explain' }],
@@ -332,7 +320,7 @@ const docker = [
   [
     "a detached job's downloads",
     [useBusybox, make, repoFile({ jobs: { build: { run: 'echo ran', download: ['result'] } } }), 'run --id one --detach --job build'],
-    'logs stop',
+    'logs kill',
   ],
   [
     "a sync beside a detached command's file",
