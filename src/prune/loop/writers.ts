@@ -65,7 +65,7 @@ export interface WriterReport {
   /** The apply starts by itself once these have ended. */
   waits: string[]
   warnings: string[]
-  /** Their texts are among the warnings. */
+  /** Each is named in a warning or a refusal. */
   moves: MoveWarning[]
 }
 
@@ -145,8 +145,15 @@ const checkPlacement = (
   const refusals = problems.filter(({ severity }) => severity === 'refusal')
   const isTakenOver = (run: LastRun): boolean =>
     takeovers.some(({ predecessor }) => predecessor.service === run.service && predecessor.volume === run.volume)
-  const dropped = droppedMoves.filter((run) => !isTakenOver(run)).map((run) => ({ text: droppedMoveText(run, succession) }))
-  return { moves, refusals: refusals.map(({ text }) => ({ text })), warnings: [...moves, ...dropped, ...warnings].map(({ text }) => text) }
+  // A dropped service still runs while its rename is refused, and can move meanwhile.
+  const ofDropped = droppedMoves.flatMap((run) =>
+    run.move ? [{ run: { ...run, move: run.move }, text: droppedMoveText(run, succession) }] : [],
+  )
+  return {
+    moves: [...moves, ...ofDropped],
+    refusals: refusals.map(({ text }) => ({ text })),
+    warnings: [...moves, ...ofDropped.filter(({ run }) => !isTakenOver(run)), ...warnings].map(({ text }) => text),
+  }
 }
 
 export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: WriterInput): WriterReport => {

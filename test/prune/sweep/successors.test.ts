@@ -207,6 +207,16 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     expect(await w.notes()).toEqual([])
   })
 
+  it('emits one event while its rename is refused', async () => {
+    const w = await deployed()
+    w.commit({ postgres: db })
+    await w.pass()
+    expect(await w.moveEvents()).toBe(0)
+    await w.runOn('pg_db', 1)
+    await w.pass(2)
+    expect(await w.moveEvents()).toBe(1)
+  })
+
   it('is reported although its sidecar stays, for 30 days', async () => {
     const w = await deployed()
     w.commit({ db, backup })
