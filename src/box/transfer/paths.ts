@@ -16,3 +16,7 @@ export const isInDownload = (path: string, source: string): boolean => {
   if (isWithin(path, pattern) || posix.matchesGlob(path, pattern)) return true
   return path !== '/' && isInDownload(posix.dirname(path), source)
 }
+
+/** @param downloads paths and patterns that are relative to the same folder as `path` */
+export const isAmongDownloads = (downloads: readonly string[], path: string): boolean =>
+  downloads.some((pattern) => isInDownload(posix.join('/', path), posix.join('/', pattern)))

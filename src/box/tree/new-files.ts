@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { foldersOf, isRegular } from '../../model/repo/sync.ts'
 import { replaceFile } from '../../store/replace-file.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
-import { isInDownload } from '../transfer/paths.ts'
+import { isAmongDownloads } from '../transfer/paths.ts'
 import { someOf } from '../transfer/report.ts'
 import { isOwnPath } from './box-list.ts'
 import { fetchText, pathsOnlyInBox } from './only-in-box.ts'
@@ -57,7 +57,7 @@ export const reportNewFiles = async (pairing: Pairing, synced: Synced, downloads
   const box = await listTree(session, tree, record.sent)
   const earlier = new Set([...before.paths, ...(record.foreign ?? []).map(([path]) => path)])
   const onlyInBox = await pathsOnlyInBox({ session, record, pairing }, { tree, box }, earlier)
-  const added = onlyInBox.filter((path) => !downloads.some((pattern) => isInDownload(join('/', path), join('/', pattern))))
+  const added = onlyInBox.filter((path) => !isAmongDownloads(downloads, path))
   if (added.length > 0) pairing.warn(`new files exist only in the box: ${someOf(added)}${adviceFor(pairing.slug, { tree, box }, added)}`)
 
   const { isUnsent } = knownFrom(record)

@@ -4,16 +4,13 @@ import { type Producer, producersOf, type Purpose } from '../../model/repo/produ
 import { changesInstallFile, type Signature } from '../../model/repo/sync.ts'
 import { matchesInstallFiles } from '../install.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
-import { isInDownload } from '../transfer/paths.ts'
+import { isAmongDownloads } from '../transfer/paths.ts'
 import { parseStat } from './box-list.ts'
 import { readRunEdits } from './run-edits.ts'
 import type { Turn } from './turn.ts'
 
 /** `marker`: the file in the box that was written when the command began. */
 type Running = Omit<Producer, 'beganAt'> & { marker: string | undefined }
-
-const isAmong = (downloads: readonly string[], path: string): boolean =>
-  downloads.some((pattern) => isInDownload(posix.join('/', path), posix.join('/', pattern)))
 
 /** A run counts until its download has ended. After its client has gone, it counts until its command ends. */
 const findDownloading = async ({ session, pairing }: Turn): Promise<Running[]> => {
@@ -31,7 +28,7 @@ const findDownloading = async ({ session, pairing }: Turn): Promise<Running[]> =
       kind: isFollower ? 'follower' : 'download',
       name,
       marker: processFile,
-      claims: (path) => isAmong(paths, path),
+      claims: (path) => isAmongDownloads(paths, path),
     }))
 }
 
@@ -42,7 +39,7 @@ const describeDetached = async ({ session }: Turn): Promise<Pick<Producer, 'kind
   const [purpose = '', folder = '', ...files] = output.toString().split('\n\0')
   const { role, downloads } = JSON.parse(purpose) as Purpose
   const open = new Set(files)
-  return { kind: role, claims: (path) => open.has(posix.join(folder, path)) || isAmong(downloads, path) }
+  return { kind: role, claims: (path) => open.has(posix.join(folder, path)) || isAmongDownloads(downloads, path) }
 }
 
 const findProducers = async (turn: Turn): Promise<Producer[]> => {
