@@ -159,7 +159,7 @@ const approveAndRun = async (context: Run): Promise<RunResult | Refused> => {
   }
   const prepare: Prepare = {
     ...prepareOptions(options),
-    summary: handle.origin === 'reused' ? 'if-large' : 'always',
+    summary: handle.origin === 'created' ? 'always' : 'if-large',
     onTaken: (lease) => announceLease(context, lease),
   }
   return options.detach ? detach(context, prepare) : runToEnd(context, prepare)

@@ -1,5 +1,5 @@
 /** Saves the files of a detached command, and gathers the facts that decide what becomes of its lease. */
-import type { Inspection } from '../box/detached/inspect.ts'
+import { type Inspection, leftRunningWarning } from '../box/detached/inspect.ts'
 import type { DetachedResult } from '../box/detached/stopped.ts'
 import { BoxError } from '../box/errors.ts'
 import { getLease } from '../box/lease/get.ts'
@@ -56,8 +56,7 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
   try {
     const job = await box.follow()
     const { overwritten, leftRunning, beganAt } = await requireSameJob(box, job)
-    if (leftRunning.length > 0)
-      holder.reporter.warn(`${job.job ?? job.program} has left ${someOf(leftRunning)} running, so the downloaded files may be incomplete`)
+    if (leftRunning.length > 0) holder.reporter.warn(leftRunningWarning(job.job ?? job.program, leftRunning))
     const missing = job.ended?.exitStatus === 0 ? 'fail' : 'name-absent'
     const source = { ...box.source(subfolder), since: beganAt }
     const downloaded = await downloadResults(holder, source, { ...wanted, missing })

@@ -161,7 +161,7 @@ const runCommand = async (world, { action, path, isEarly }) => {
   const ran = await running.catch((error) => error)
   if (ran instanceof Error) return recover(world, ran)
   noteSync(world)
-  const isWithheld = world.job && ran.said.includes(`${path} (left for a running command)`)
+  const isWithheld = world.job && /did not replace (.*?), which/.exec(ran.said)?.[1].split(', ').includes(path)
   const [locked, installed] = fs.readFileSync(join(root, 'installed'), 'utf8').split('=\n')
   if (options.install) expect(installed, 'the installed version').toBe(locked)
   if (action.startsWith('leave')) world.orphan = { line, returns }

@@ -113,6 +113,13 @@ describe.each(['job', 'server'])('beside a detached %s', (role) => {
     expect(inBox('cat package.json')).toBe('{}\n')
   })
 
+  it('--sync-back warns only of a returned file that the command may have written', async () => {
+    await serve(':', ['results'])
+    const warnings = async (script) => (await runner.back(script)).said.split('\n').filter((line) => !/^(synced|$)/.test(line))
+    expect(await warnings('echo fixed > a')).toHaveLength(role === 'job' ? 1 : 0)
+    expect(await warnings('echo fixed > results')).toEqual([expect.stringContaining('If it wrote results,')])
+  })
+
   it('a closed file that changed between runs stays only for a job, whose warning names watch', async () => {
     await serve()
     inBox('echo box > a')
@@ -127,6 +134,13 @@ it('leaves the file of a job that runs in the background', async () => {
   inBox('echo box > a')
   await runner.run(':')
   expect(inBox('cat a')).toBe('box\n')
+})
+
+it('warns before a download if the command has left a process, even outside its process group', async () => {
+  const download = { paths: ['results'], to: join(root, 'saved'), isNewFolder: true }
+  expect((await runner.run(':', { download })).said).not.toContain('incomplete')
+  const { said } = await runner.run(`timeout 600 sh -c '${untilTestEnds()}' > /dev/null 2>&1 &`, { download })
+  expect(said).toMatch(/has left timeout \(process \d+\).* running, so the downloaded files may be incomplete/)
 })
 
 it('restores a file beside an attached command without a download', async () => {
@@ -146,9 +160,11 @@ it('leaves the file between the end of its command and the download', async () =
 
 it("returns a job's file with no other run, and with a fetch only after its end", async () => {
   const job = await start()
-  for (const origin of ['attached', 'reused'])
-    expect((await runner.back('echo more >> a', { origin })).said).toContain('did not return results (left for a running command)')
-  await runner.fetch()
+  for (const origin of ['attached', 'reused']) {
+    const { said } = await runner.back('echo more >> a', { origin })
+    expect(said.match(/^.*results.*$/gm)).toEqual([expect.stringMatching(/did not replace results.*--sync-back leaves/)])
+  }
+  expect((await runner.fetch()).said).toContain('did not return results (left for a running command)')
   expect(home('cat a results')).toBe('old\nmore\nmore\nold\n')
   await expectWhole(job)
   await runner.fetch()
@@ -159,7 +175,7 @@ it("returns a job's new file before no other run, but returns one that is older 
   await runner.run('echo earlier > older; sleep 0.05')
   const job = await start()
   inBox('echo weights > model')
-  expect((await runner.back(':', { origin: 'attached' })).said).toContain('model (left for a running command)')
+  await runner.back(':', { origin: 'attached' })
   expect(home('git clean -f')).toBe('Removing older\n')
   await runner.run(':')
   await expectWhole(job)
@@ -172,6 +188,11 @@ it('warns against reverting a returned file only while a job may be writing it',
   expect((await runner.back('echo one > a')).said).toContain('If it wrote a, do not revert')
   await expectWhole(job)
   expect((await runner.back('echo two > a')).said).not.toContain('do not revert')
+})
+
+it('warns if a job has ended during a --sync-back, whose files may have returned', async () => {
+  const job = await start()
+  expect((await runner.back('echo one > a', { during: () => expectWhole(job) })).said).toContain('another command ran in the box')
 })
 
 it('keeps the open file if home has a copy of it, and sends an edit to a file that was only touched', async () => {

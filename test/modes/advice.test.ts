@@ -5,7 +5,7 @@ import { startGateway } from '../support/gateway.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 import { commandsIn, follow, isFinal } from './advice/follow.ts'
 import { situations } from './advice/situations.ts'
-import { busybox } from './advice/steps.ts'
+import { busybox, databaseImage, withDatabase } from './advice/steps.ts'
 import { openComputer, slow } from './world.ts'
 
 let hasBusybox = false
@@ -15,9 +15,12 @@ const open = async (mode, provider, env) => {
   const computer = await openComputer(mode, engine, env)
   if (engine.host && !hasBusybox) {
     makeBusybox(computer.root, engine.host, busybox)
+    const container = await computer.docker('create', busybox, 'true')
+    await computer.docker('commit', '--change', 'VOLUME /data', container, databaseImage)
+    await computer.docker('rm', container)
     hasBusybox = true
   }
-  return computer
+  return engine.host ? withDatabase(computer) : computer
 }
 
 /** A command that has lost its `--direct` fails here. */
@@ -33,6 +36,8 @@ const withEveryStep = async (cli, line) => {
   const [, steps = ''] = /^(Next:.*?\n)\n/ms.exec((await cli(`${line} --verbose`)).out) ?? []
   return { ...result, out: result.out.replace(/^Next:.*\n/m, steps) }
 }
+
+const deletesBox = (command) => /^stop(?!.*--retain)/.test(command)
 
 /** @param choice which of the message's final commands to run */
 const play = async (setting, situation, choice = 0) => {
@@ -50,11 +55,15 @@ const play = async (setting, situation, choice = 0) => {
   const { out = '', err } = await (typeof last === 'string' ? withEveryStep(cli, last) : last({ ...computer, cli }))
   const commands = commandsIn(out + err)
   expect(commands.map((line) => line.split(' ')[0]).join(' '), out + err).toBe(suggested[mode] ?? suggested)
+  const databases = (await computer.databases?.()) ?? []
+  const isUnasked = !(typeof last === 'string' && last.startsWith('stop'))
+  if (databases.length > 0 && isUnasked && commands.some(deletesBox)) expect(out + err).toContain("services' data")
   await perform(fix)
   const finals = commands.filter(isFinal)
   for (const command of [...commands.filter((line) => !isFinal(line)), ...finals.slice(choice, choice + 1)]) {
     await perform(fixFor[command.split(' ')[0]])
     await follow(computer, command, { from, variables, effect })
+    if (databases.length > 0 && !isFinal(command)) expect(await computer.databases(), command).toEqual(expect.arrayContaining(databases))
   }
   if (choice + 1 < finals.length) await play(setting, situation, choice + 1)
 }

@@ -112,6 +112,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
     coordinator,
     sql,
     wipe,
+    volumes,
     docker,
     cli,
     ok,

@@ -3,6 +3,7 @@ import { posix } from 'node:path'
 import { shellScript } from '../../lib/shell-script.ts'
 import type { Connection } from '../connection.ts'
 import { runScript } from '../script.ts'
+import { someOf } from '../transfer/report.ts'
 import { changeTimeOf } from '../transfer/stale.ts'
 import { placesOf } from './index.ts'
 
@@ -21,9 +22,11 @@ export interface Inspection {
   overwritten: { path: string; archive: string }[]
 }
 
+const functions = `${shellScript('./locate.sh', import.meta.url)}
+${shellScript('../tree/users.sh', import.meta.url)}`
+
 /** A helper often ends a moment after its command, so those that are left get a second. */
-const script = `${shellScript('./locate.sh', import.meta.url)}
-${shellScript('../tree/users.sh', import.meta.url)}
+const script = `${functions}
 id='' others=no left=''
 [ -e "$_lh_job/superseded" ] || [ ! -s "$_lh_job/about" ] || read -r id _ < "$_lh_job/about" || exit
 for other in "$_lh_place"-run.[0-9]*; do ! group_runs "$other" || others=yes; done
@@ -48,6 +51,18 @@ export const parseOverwritten = (names: readonly string[]): Inspection['overwrit
 export const subfolderOf = (workingFolder: string, recorded: string): string =>
   recorded === '' ? '' : posix.relative(workingFolder, recorded.replace(/\n$/, ''))
 
+const parseProcesses = (lines: string): string[] =>
+  Array.from(lines.matchAll(/^(\d+) (.*)$/gm), ([, id, name]) => `${name} (process ${id})`)
+
+/** Like `leftRunning`, for the session of an attached command that has just ended. */
+export const findLeftRunning = async (connection: Connection, leader: number, signal: AbortSignal): Promise<string[]> => {
+  const listing = `${functions}\nwait_while 10 session_members ${leader} > /dev/null || session_members ${leader} || true`
+  return parseProcesses(await runScript({ ...connection.shell(signal), silenceMs: 30_000 }, listing, placesOf(connection)))
+}
+
+export const leftRunningWarning = (command: string, processes: readonly string[]): string =>
+  `${command} has left ${someOf(processes)} running, so the downloaded files may be incomplete`
+
 export const inspectDetached = async (connection: Connection, signal: AbortSignal): Promise<Inspection> => {
   const answer = await runScript({ ...connection.shell(signal), silenceMs: 30_000 }, script, placesOf(connection))
   const [commandID = '', others, left = '', began = '', workingFolder = '', recorded = '', ...names] = answer.split('\0')
@@ -55,7 +70,7 @@ export const inspectDetached = async (connection: Connection, signal: AbortSigna
     commandID,
     subfolder: subfolderOf(workingFolder, recorded),
     hasOtherRun: others !== 'no',
-    leftRunning: Array.from(left.matchAll(/^(\d+) (.*)$/gm), ([, id, name]) => `${name} (process ${id})`),
+    leftRunning: parseProcesses(left),
     beganAt: began.split('|')[0] ?? '',
     overwritten: parseOverwritten(names),
   }

@@ -25,22 +25,23 @@ is_own_session() {
   ! read_process "$_lh_pid" || [ "$stat_state" = Z ] || names_folder "$_lh_pid"
 }
 
-# Prints the id and the name of each, and fails if there is none. The supervisor is left out, and so are its output writers, which run in
-# the command's folder.
+# $1: a session's leader. Prints the id and the name of each other member, and fails if there is none. A supervisor's output writers,
+# which run in the command's folder, are left out.
 # shellcheck disable=SC3013
-session_processes() {
-  is_own_session || return
+session_members() {
   found=1
   for member in /proc/[0-9]*; do
     member=${member#/proc/}
     read_process "$member" || continue
-    [ "$stat_session" = "$_lh_pid" ] && [ "$stat_state" != Z ] && [ "$member" != "$_lh_pid" ] || continue
+    [ "$stat_session" = "$1" ] && [ "$stat_state" != Z ] && [ "$member" != "$1" ] || continue
     [ "/proc/$member/cwd" -ef "$_lh_job" ] && continue
     printf '%s %s\n' "$member" "$stat_name"
     found=0
   done
   return "$found"
 } 2> /dev/null
+
+session_processes() { is_own_session && session_members "$_lh_pid"; } 2> /dev/null
 
 # Prints the name of each file that those processes have open for writing, and a NUL. Fails if that cannot be known.
 open_files() {

@@ -27,7 +27,7 @@ import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
 import { returnEarlierEdits } from './return.ts'
 import { recordRunEdits } from './run-edits.ts'
 import { watchPlainCommands } from './running.ts'
-import type { Run } from './session.ts'
+import type { Run, TreeUse } from './session.ts'
 import type { OwnRun } from './sync-back.ts'
 import { type Synced, syncTree } from './sync.ts'
 import type { Pairing } from './turn.ts'
@@ -168,13 +168,16 @@ const returningOf = async (
   options: TreeOptions,
 ): Promise<Tree['returning']> => {
   if (!returning) return undefined
-  const { own } = await session.facts
+  const { own, detached } = await session.facts
   const hasPlainRun = await watchPlainCommands(context, connection.lease.id)
+  // The files of a detached command that still runs are checked one by one.
+  const hadCompany = (now: TreeUse): boolean =>
+    [...own, ...now.own].some((kind) => kind !== 'detached') || (detached !== undefined && !now.detached) || hasPlainRun()
   // The return before this sync may have left new files for a running command.
   const baseline = options.earlierEdits === 'return' && own.length === 0 ? undefined : returning.baseline
   const before = { files: [...returning.baseline.earlier], problem: returning.baseline.problem }
   return {
-    by: { kind: 'run', synced: record, baseline, hadCompany: () => own.length > 0 || hasPlainRun() },
+    by: { kind: 'run', synced: record, baseline, hadCompany },
     entry: { ...newEdits(pairingOf(context, connection), tree), before },
   }
 }

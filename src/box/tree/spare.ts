@@ -1,5 +1,5 @@
 /** Takes the files that a running command may be producing out of a sync. */
-import { decideProduced, type ProducedAction, type Producer, stepsWithout } from '../../model/repo/producing.ts'
+import { decideProduced, isDetached, type ProducedAction, type Producer, stepsWithout } from '../../model/repo/producing.ts'
 import type { Signature } from '../../model/repo/sync.ts'
 import { hashOf } from '../transfer/archive.ts'
 import { someOf } from '../transfer/report.ts'
@@ -16,8 +16,6 @@ export interface Spared {
   files: Map<string, Signature | null>
   warnings: string[]
 }
-
-const isDetached = ({ kind }: Producer): boolean => kind !== 'download' && kind !== 'follower'
 
 const namesOf = (producers: readonly Producer[]): string => {
   const names = producers.map((one) => (isDetached(one) ? `the detached command ${one.name}` : `${one.name} with --download`))
@@ -71,7 +69,8 @@ export const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): P
     throw new Error(`cannot replace ${onBothSides}. Nothing was changed`)
   }
   const isUnreported = (path: string): boolean => !pairing.partial?.blocked.has(path)
-  const warnings = leave.some(isUnreported) ? [`the sync did not replace ${describe(leave, 'in the box')}`] : []
+  const stays = turn.run?.kind === 'returning' ? '. --sync-back leaves such files in the box' : ''
+  const warnings = leave.some(isUnreported) ? [`the sync did not replace ${describe(leave, 'in the box')}${stays}`] : []
   if (conflict.some(isUnreported)) warnings.push(`--watch skipped ${onBothSides}`)
   const rest = stepsWithout(steps, new Set([...accept, ...leave, ...conflict]))
   return { steps: { ...rest, verified: [...steps.verified, ...accept] }, files: new Map(withSignatures([...leave, ...conflict])), warnings }

@@ -1,9 +1,10 @@
 /** The one way home for a box's edits: checks them against the sync's record, saves the box's commits, and returns its files. */
 import { messageOf } from '../../client/errors.ts'
+import { isDetached, type Producer } from '../../model/repo/producing.ts'
 import { checkBase } from '../../model/repo/return-check.ts'
 import type { Baseline } from '../../model/repo/returning.ts'
 import { editsBelongTo } from '../../model/repo/sharing.ts'
-import type { Sent } from '../../model/repo/sync.ts'
+import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { afterFetch, excludesForFetch, type UnsavedEdits, unsavedPaths, wholeTree } from '../../model/repo/unsaved.ts'
 import type { Shell } from '../script.ts'
 import { someOf } from '../transfer/report.ts'
@@ -19,7 +20,7 @@ import { parseRecord, type SyncRecord, writeRecord } from './record.ts'
 import { type Returned, returnFiles } from './return-files.ts'
 import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
 import { saveNewCommits } from './save-commits.ts'
-import type { Run } from './session.ts'
+import type { Run, TreeUse } from './session.ts'
 import { inTurn, type Pairing, type Turn } from './turn.ts'
 import { abandonedEdits, mayIgnoreResults, newEdits } from './unsaved-edits.ts'
 import { applyChanges, readList, recordChanges } from './update.ts'
@@ -32,7 +33,7 @@ export interface OwnRun {
   /** Without it, files of earlier commands return too. */
   baseline: Baseline | undefined
   /** Whether another command has run in the box since the sync, as far as this computer knows. */
-  hadCompany: () => boolean
+  hadCompany: (now: TreeUse) => boolean
 }
 
 /** All but a run return every edit, and end the checkout's unsaved entries. */
@@ -103,14 +104,18 @@ const rulesForFetch = async (
   return { current: ignoreRulesOf(tree), earlier: ending.flatMap(({ rules }) => rules ?? []) }
 }
 
+/** The box's files that a running command may have written since the sync, each with those commands. */
+const findChangedBy = (turn: Turn, box: BoxTree): Promise<Map<string, Producer[]>> => {
+  const { sent } = turn.record
+  const inBox = (path: string): Signature | null => box.files.get(path) ?? null
+  const changed = [...new Set([...sent.keys(), ...box.files.keys()])].filter((path) => inBox(path) !== sent.get(path)?.signature)
+  return findProduced(turn, new Map(changed.map((path) => [path, inBox(path)])))
+}
+
 /** A run never returns what its sync has spared, or is about to spare. A fetch returns those files once their command has ended. */
-const findSpared = async (turn: Turn, by: Returner, box: BoxTree): Promise<Set<string>> => {
+const sparedOf = (by: Returner, record: SyncRecord, produced: ReadonlyMap<string, Producer[]>): Set<string> => {
   if (by.kind === 'run') return new Set(by.synced.spared)
-  const { sent, spared } = turn.record
-  const isChanged = (path: string): boolean => (box.files.get(path) ?? null) !== sent.get(path)?.signature
-  const changed = by.kind === 'fetch' ? spared : [...new Set([...sent.keys(), ...box.files.keys()])].filter(isChanged)
-  const signatures = new Map(changed.map((path) => [path, box.files.get(path) ?? null]))
-  return new Set((await findProduced(turn, signatures)).keys())
+  return new Set(by.kind === 'fetch' ? record.spared.filter((path) => produced.has(path)) : produced.keys())
 }
 
 const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Returned | { refusal: string }> => {
@@ -139,7 +144,10 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const listed = await readList(session, record)
   const rules = await rulesForFetch(turn, tree, earlier)
   const box = await listTree(session, tree, base.sent, { rules })
-  const sides = { tree, box, base, listed, baseline: run?.baseline, spared: await findSpared(turn, by, box) }
+  const produced = run && !facts.detached ? new Map<string, Producer[]>() : await findChangedBy(turn, box)
+  // A run's sync names the files that it spares, so only a fetch, or a return that ends earlier entries, saves and names them.
+  const savesSpared = by.kind === 'fetch' || earlier.length > 0
+  const sides = { tree, box, base, listed, baseline: run?.baseline, spared: sparedOf(by, record, produced), savesSpared }
   const warnings = await saveNewCommits(turn, tree, sides.box.repositories, options)
   const checked: ReturnFacts = { tree, synced, stored: record, edits: run ? 'run' : 'earlier', unfinished }
   const { rows, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })
@@ -160,11 +168,16 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   }
   if (sides.box.problem !== null) warnings.push(`--sync-back skipped a folder of an earlier command: ${sides.box.problem}`)
   // A returned file counts as sent, so no sync spares it until it changes again. Before a run, no such file returns.
-  if (facts.detached && by.kind !== 'before-run' && returned.written.length > 0)
+  const mayBeProduced = returned.written.filter((path) => produced.get(path)?.some(isDetached))
+  if (facts.detached && mayBeProduced.length > 0)
     warnings.push(
-      `the detached command ${facts.detached.name} is still running. If it wrote ${someOf(returned.written)}, do not revert or delete its files here: the next sync would do the same in the box`,
+      `the detached command ${facts.detached.name} is still running. If it wrote ${someOf(mayBeProduced)}, do not revert or delete its files here: the next sync would do the same in the box`,
     )
-  else if (run && returned.written.length + returned.deleted.length > 0 && (facts.own.length > 0 || run.hadCompany()))
+  else if (
+    run &&
+    returned.written.length + returned.deleted.length > 0 &&
+    (run.hadCompany(facts) || returned.deleted.some((path) => produced.has(path)))
+  )
     warnings.push('another command ran in the box at the same time, so its edits of that time may have returned too')
   return { ...returned, state, warnings }
 }

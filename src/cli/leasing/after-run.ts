@@ -133,7 +133,7 @@ export const endUnusedLease = async (context: Run, error: unknown): Promise<void
   if (end.reason === 'lost') return handle.mark('ready').catch(() => {})
   await leaveIdle(handle)
   if (end.reason === 'shared') return
-  const next = handle.endsByItself() ? `; release it with "leasehold stop ${handle.lease.id}"` : `. ${endlessText(handle)}`
+  const next = handle.endsByItself() ? `; release it with ${stopAdvice(handle.lease)}` : `. ${endlessText(handle)}`
   cli.warn(`kept lease ${handle.lease.id}${next}`)
 }
 
@@ -208,11 +208,11 @@ const reportUnsaved = async ({ cli, handle }: Run): Promise<void> => {
 }
 
 const keptText = (handle: LeaseHandle, name: string): string =>
-  `kept ${handle.lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${handle.lease.id}"; ` +
+  `kept ${handle.lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with ${stopAdvice(handle.lease)}; ` +
   (handle.endsByItself() ? `without a heartbeat it expires at ${handle.lease.expiresAt}` : 'it is not deleted automatically')
 
 const endlessText = ({ lease }: LeaseHandle): string =>
-  `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${lease.id}"`
+  `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until ${stopAdvice(lease)}`
 
 /** The command that copies paths, relative to where the run started, out of its box. */
 const copyCommand = ({ cli, handle, options }: Run, { lease, subfolder }: RunResult, paths: readonly string[]): string => {

@@ -29,7 +29,7 @@ const whyLeft = (handle: LeaseHandle, reason: LeaveReason, { downloaded, leftRun
   const stop = stopAdvice(handle.lease)
   if (reason === 'held') return `a hold or a keep label protects its box; see "leasehold explain ${id}"`
   if (leftRunning.length > 0) {
-    const running = `the job has left ${someOf(leftRunning)} running`
+    const running = `${downloaded.state === 'failed' ? 'the download failed, and ' : ''}the job has left ${someOf(leftRunning)} running`
     return `${running}. Repeat this command once that has ended, or after "leasehold kill ${id}"`
   }
   if (reason === 'busy') return 'another command is using its box; repeat this command once that has ended'

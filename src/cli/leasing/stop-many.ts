@@ -5,6 +5,7 @@ import type { Session } from '../../leasing/session.ts'
 import { unsavedWarning } from '../../leasing/unreturned.ts'
 import { myLiveLeases, namedLease } from '../../leasing/work-tree.ts'
 import { counted } from '../../lib/counted.ts'
+import { stopAdvice } from '../../model/lease/stopped.ts'
 import { isTreeName, thisTree } from '../../model/lease/tree-name.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { leaseColumns } from '../output/lease-text.ts'
@@ -61,7 +62,7 @@ const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOn
   // This is only a reminder, so it must not fail the stop.
   for (const other of await myLiveLeases(session.client).catch(() => []))
     if (other.keep && other.reuse === reuse && other.project === lease.project)
-      cli.warn(`${other.id} also had this name, and is kept; delete it with "leasehold stop ${other.id}"`)
+      cli.warn(`${other.id} also had this name, and is kept; delete it with ${stopAdvice(other)}`)
 }
 
 /** One failure does not keep the other leases from being stopped. */

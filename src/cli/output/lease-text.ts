@@ -5,6 +5,7 @@ import { backstopText } from '../../model/keeping/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
+import { stopAdvice } from '../../model/lease/stopped.ts'
 import { isSharedByBranches, isTreeName } from '../../model/lease/tree-name.ts'
 import { spotFallbackText } from '../../model/provision/spot.ts'
 import type { ForecastView, LeaseView } from '../../model/wire/index.ts'
@@ -104,7 +105,7 @@ export interface LeaseDetails {
 }
 
 const neverExpires = (lease: LeaseView, { isEndless }: LeaseDetails): string | null =>
-  isEndless ? `never, because of --keep; delete it with "leasehold stop ${lease.id}"` : null
+  isEndless ? `never, because of --keep; delete it with ${stopAdvice(lease)}` : null
 
 /** What `warmup` prints. `status` shows the rest. */
 export const summarizeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails = {}): string =>
@@ -175,7 +176,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails 
     ['keep', lease.keep ? 'yes' : null],
     ['labels', labelsText(lease.labels)],
     ['ended', time(lease.endedAt, now)],
-    ['retained', lease.retainedAt !== null && cleanup.state === 'none' ? `the box keeps running until "leasehold stop ${lease.id}"` : null],
+    ['retained', lease.retainedAt !== null && cleanup.state === 'none' ? `the box keeps running until ${stopAdvice(lease)}` : null],
     ['reminder due', time(lease.retainUntil, now)],
     ['failure', lease.failureCode === null ? null : `${lease.failureCode}: ${lease.failureError ?? ''}`],
     ['may exist', lease.provisioningResourceMayExist ? 'yes: the result of the create call is unknown' : null],

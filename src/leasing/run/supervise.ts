@@ -1,6 +1,7 @@
 /** The step that waits for a command, and reports what happened to its lease and its box meanwhile. */
 import type { CommandResult } from '../../box/command.ts'
 import type { Connection } from '../../box/connection.ts'
+import { findLeftRunning, leftRunningWarning } from '../../box/detached/inspect.ts'
 import { type BoxError, hasCode } from '../../box/errors.ts'
 import { explainEnd } from '../../box/lease/explain-end.ts'
 import { getLease } from '../../box/lease/get.ts'
@@ -84,6 +85,22 @@ const leaveTree = async (
   if (!download) void tree.release(end.endWord)
 }
 
+/** A background process may still be writing the files to download. Never rejects. */
+const warnOfLeftRunning = async (
+  { holder }: LeaseHandle,
+  connection: Connection,
+  { command }: Started,
+  { job, words, signal }: RunOptions,
+): Promise<void> => {
+  try {
+    const leader = await command.leader
+    const left = leader === null ? [] : await findLeftRunning(connection, leader, signal)
+    if (left.length > 0) holder.reporter.warn(leftRunningWarning(job ?? programName(words), left), 'transfer')
+  } catch (error) {
+    if (!signal.aborted) holder.reporter.warn(`could not check the box for the command's background processes: ${messageOf(error)}`)
+  }
+}
+
 export const supervise = async (
   handle: LeaseHandle,
   { connection, ended }: BoxUse,
@@ -101,12 +118,14 @@ export const supervise = async (
   const { end, durationMs } = await awaitCommand(handle, connection, attachments?.follow(command, ending) ?? ending, options.watch)
   if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
   else if (end.problem !== null) holder.reporter.notice(end.problem)
-  // Its round trips overlap the calls below.
+  // These round trips overlap the calls below.
   const leaving = leaveTree(handle, started, end, options)
+  const willDownload = options.download && end.state === 'ended' && !end.failure && end.endedBy === null
+  const checking = willDownload ? warnOfLeftRunning(handle, connection, started, options) : undefined
   const exitStatus = end.failure ? null : end.status
   await recordRun(holder, lease.id, { program: programName(options.words), job: options.job, ended: { durationMs, exitStatus } })
   await leaseEnd.reported()
   await noticeExtension(handle)
-  await leaving
+  await Promise.all([leaving, checking])
   return { end, leaseEnd }
 }

@@ -21,6 +21,8 @@ export interface Producer {
   claims: (path: string) => boolean
 }
 
+export const isDetached = ({ kind }: Producer): boolean => kind !== 'download' && kind !== 'follower'
+
 export interface ChangedFile {
   path: string
   /** Undefined for a deleted file, whose time is unknown. */

@@ -115,7 +115,7 @@ describe.runIf(hasSshd)('on an SSH box', () => {
     const words = ['run', '--id', box.id, '--sync', '--detach', '--', 'sh', '-c', 'echo old; exec sleep 600']
     expect(await box.start([join(old, 'bin/leasehold'), ...words]).ended).toMatchObject({ status: 0 })
     rmSync(join(box.folder, 'leaves'))
-    expect(await box.sh('cat stays', ['--sync'])).toMatchObject({ out: 'same', err: expect.stringMatching(/synced 0 files.* 1 deleted/) })
+    expect(await box.sh('cat stays; [ ! -e leaves ]', ['--sync'])).toMatchObject({ status: 0, out: 'same' })
     expect(await box.cli(['logs', box.id])).toMatchObject({ out: 'old\n', err: expect.stringContaining('still running') })
     expect((await box.cli(['kill', box.id])).out).toBe('Stopped sh (exit status 143).\n')
   })

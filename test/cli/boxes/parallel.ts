@@ -13,11 +13,12 @@ export const worksInParallel = (get) => {
     box.write({ large: version() })
     await box.sh('true', ['--sync'])
     box.write({ large: version() })
-    const read = 'for n in 1 2 3 4 5 6 7 8; do [ "$(tail -n 1 large)" = end ] || exit 9; sleep 0.1; done; head -c 20 large'
+    const read = 'for n in 1 2 3 4 5 6 7 8; do [ "$(tail -n 1 large)" = end ] || exit 9; sleep 0.1; done; ls -i large >&2; head -c 20 large'
     const runs = await Promise.all([1, 2, 3, 4, 5, 6].map(() => box.sh(read, ['--sync'])))
     const start = readFileSync(join(box.folder, 'large'), 'latin1').slice(0, 20)
     expect(runs).toMatchObject(runs.map(() => ({ status: 0, out: start })))
-    expect(runs.filter(({ err }) => !err.includes('synced 0 files'))).toHaveLength(1)
+    // A sync replaces a file by renaming, so a second one would show as another inode.
+    expect(new Set(runs.map(({ err }) => /(\d+) large$/m.exec(err)[1])).size).toBe(1)
   })
 
   it('copies through a link that is the destination, in both directions, and takes an existing name literally', async () => {

@@ -69,7 +69,7 @@ export const passesVariablesAndDownloads = (box) => {
 export const syncs = (box) => {
   const sync = async (script, more) => {
     const { status, out, err } = await box().sh(script, ['--sync'], more)
-    return { status, out, summary: /synced .*|--sync failed.*/.exec(err)?.[0] ?? err }
+    return { status, out, summary: /--sync failed.*/.exec(err)?.[0] ?? err }
   }
   const here = (path) => join(box().folder, path)
 
@@ -108,9 +108,9 @@ export const syncs = (box) => {
     for (const name of oddNames) expect(readFileSync(join(to, 'odd', name), 'utf8')).toBe(name)
   })
 
-  it("sends nothing the second time, and runs in the caller's subfolder", async () => {
+  it("says nothing the second time, and runs in the caller's subfolder", async () => {
     const again = await sync('ls; echo made > made; echo changed > ../tool', { cwd: here('src') })
-    expect(again).toEqual({ status: 0, out: 'a\n', summary: 'synced 0 files (0 B), 18 unchanged, 0 deleted' })
+    expect(again).toEqual({ status: 0, out: 'a\n', summary: '' })
   })
 
   it('sends what changed on either side, and deletes only files that it sent', async () => {
@@ -119,7 +119,7 @@ export const syncs = (box) => {
     expect(await sync('cat tracked.log tool; ls src; [ -e old ] || echo gone')).toEqual({
       status: 0,
       out: 'Techo tool\nmade\ngone\n',
-      summary: 'synced 2 files (11 B), 14 unchanged, 2 deleted',
+      summary: expect.stringContaining('replaced edits that were made in the box: tool'),
     })
   })
 

@@ -21,6 +21,7 @@ import {
   enter,
   exhaust,
   explain,
+  failsToRestart,
   fault,
   fleet,
   forbidRetain,
@@ -32,6 +33,7 @@ import {
   interruptCreate,
   keepLabel,
   killRun,
+  lastLine,
   lose,
   loseAnswer,
   loseClaim,
@@ -291,6 +293,17 @@ const docker = [
   ['a held, retained box after a reboot', [make, retain, hold, reboot, enter], 'cp'],
   ['a released, held box after a reboot', [make, hold, tryTo('stop one'), reboot, enter], 'cp'],
   ['a heartbeat after a reboot', [make, reboot, 'heartbeat one'], { direct: 'cp' }],
+  ['a name that has moved on', [failsToRestart, make, reboot, 'warmup --reuse dev --json'], 'cp'],
+  [
+    'a name that has left a kept box',
+    [failsToRestart, make.replace('run', 'run --keep'), reboot, 'warmup --reuse dev --json'],
+    { direct: 'cp stop' },
+  ],
+  [
+    'a kept box that had the name',
+    [failsToRestart, 'warmup --reuse dev --slug one --keep', reboot, 'warmup --reuse dev', 'stop --reuse dev'],
+    'stop',
+  ],
   ['a late heartbeat', [make, hold, pass(40), 'heartbeat one'], { direct: 'cp', coordinator: 'stop' }],
   ['a reboot during a run', [make, duringRun('--id one --download result', reboot)], { coordinator: 'cp stop' }],
   ['explain: a stopped box', [make, pass(40), 'explain one'], { direct: 'cleanup cp stop explain' }],
@@ -307,16 +320,7 @@ const docker = [
   ['a later --sync-back', [...checkout, warm, 'run --id one --sync -- echo 1 > result', 'run --id one --sync-back'], 'stop'],
   ["a killed run's edits", [...checkout, killRun('.'), 'stop --reuse .'], 'run stop'],
   ['a dead box of a fleet', [...fleet, tell('kill'), `${warm} --fleet pool`], { coordinator: 'stop' }],
-  [
-    'a service that does not start again',
-    [
-      repoFile({ services: { once: { image: busybox, port: 8080, args: ['sh', '-c', 'mkdir /started && httpd -f -p 8080'] } } }),
-      `${warm} --trust`,
-      reboot,
-      enter,
-    ],
-    'stop',
-  ],
+  ['a service that does not start again', [failsToRestart, `${warm} --trust`, reboot, enter], 'stop'],
   [
     "a detached job's downloads",
     [useBusybox, make, repoFile({ jobs: { build: { run: 'echo ran', download: ['result'] } } }), 'run --id one --detach --job build'],
@@ -357,16 +361,12 @@ const docker = [
     { coordinator: 'extend' },
   ],
   [
-    'a run that its TTL ended',
-    [
-      async ({ cli }) => {
-        const { err } = await cli('run --ttl 8s -- echo 1 > result; sleep 60')
-        // The earlier advice to extend the lease applied only before the TTL.
-        return { err: err.trim().split('\n').at(-1) }
-      },
-    ],
-    { direct: 'cp stop' },
+    'a follower near the TTL',
+    [`${warm} --idle 90m`, pass(88), 'run --id one --detach -- sleep 4', 'logs one --follow'],
+    { coordinator: 'extend' },
   ],
+  ['a run that its TTL ended', [lastLine('run --ttl 8s -- echo 1 > result; sleep 60')], { direct: 'cp stop' }],
+  ['a follower that its TTL ended', [detach.replace('run', 'run --ttl 12s'), lastLine('logs one --follow')], { direct: 'cp' }],
   [
     'explain: a box that wakes',
     [...checkout, 'run --reuse . -- echo 1 > result', pass(120), 'explain .'],

@@ -8,6 +8,7 @@ import { isCreate, startGateway } from '../../support/gateway.ts'
 import { until } from '../../support/until.ts'
 
 export const busybox = 'leasehold-advice:1'
+export const databaseImage = 'leasehold-advice-db:1'
 export const id = 'lh_0123456789ab'
 export const warm = `warmup --id ${id} --slug one`
 export const make = 'run --reuse dev --slug one -- echo 1 > result'
@@ -35,8 +36,30 @@ export const shows =
     until(async () => (await cli(line)).out.includes(text), `${line} shows ${text}`)
 export const repoFile =
   (file) =>
-  ({ root }) =>
-    writeFileSync(join(root, 'a/.leasehold.yml'), JSON.stringify(file))
+  ({ root, services }) =>
+    writeFileSync(join(root, 'a/.leasehold.yml'), JSON.stringify({ services, ...file }))
+const trusting = (line) => line.replace(/^(--direct )?(run|warmup)\b/, '$& --trust')
+/** Gives each box of repository `a` a service with a volume. `databases` lists those volumes. */
+export const withDatabase = (computer) => {
+  const services = { db: { image: databaseImage, port: 8080, args: ['httpd', '-f', '-p', '8080'] } }
+  repoFile({})({ ...computer, services })
+  const trusted =
+    (name) =>
+    (line, ...more) =>
+      computer[name](trusting(line), ...more)
+  return {
+    ...computer,
+    services,
+    cli: trusted('cli'),
+    ok: trusted('ok'),
+    begin: (flags, from) => computer.begin(`--trust ${flags}`, from),
+    databases: async () =>
+      (await computer.volumes()).filter(({ Name }) => Name.includes('.data-db-')).map(({ Name, CreatedAt }) => Name + CreatedAt),
+  }
+}
+export const failsToRestart = repoFile({
+  services: { once: { image: busybox, port: 8080, args: ['sh', '-c', 'mkdir /started && httpd -f -p 8080'] } },
+})
 export const gitInit = shell('git init -q; echo 0 > result')
 export const checkout = [useBusybox, gitInit]
 export const simulate =
@@ -143,6 +166,10 @@ export const idleOut = async (computer) => {
   await until(() => Date.now() > Date.parse(expiresAt) + 1000, 'the lease expires')
   await computer.pass(1)
 }
+/** For a command that its TTL ends, whose earlier advice to extend the lease applied only until then. */
+export const lastLine =
+  (line) =>
+  async ({ cli }) => ({ err: (await cli(line)).err.trim().split('\n').at(-1) })
 export const forbidRetain = 'admin project update default --allow-retain off'
 export const fleet = [
   'fleet create pool --size 1',
