@@ -86,7 +86,9 @@ export const useBox = async (
     await use.call(interrupted, (signal) => connection.check(signal))
     await use
       .call(interrupted, (signal) => work({ handle, context: holder, connection, signal }))
-      .catch((error: unknown) => {
+      .catch(async (error: unknown) => {
+        if (hasCode(error, 'lease_ended', 'box_dead') && (await hasStopped(holder, handle.lease).catch(() => false)))
+          error.message += `. ${copyAdvice(handle.lease.id)}`
         // Only a failed login exits with 125.
         throw hasCode(error, 'box_dead') ? new CliError(error.message) : error
       })

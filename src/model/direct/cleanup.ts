@@ -163,7 +163,7 @@ export interface CleanupFacts {
 }
 
 const verdictOfStay = (stay: Stay, { leaseID }: Claim): CleanupVerdict => {
-  const stop = `"leasehold stop ${leaseID}" deletes it now`
+  const stop = `"leasehold stop ${leaseID}" deletes it now, with any services' data`
   if (stay.reason === 'kept') return verdictOf('keep')
   if (stay.reason === 'in_use') return verdictOf('busy', 'a "leasehold run" on this machine is still running a command in it')
   if (stay.reason === 'open') return verdictOf('busy', 'a program on this machine has it open')

@@ -62,8 +62,7 @@ const topics: readonly Topic[] = [
     level: 'warning',
     trouble: ({ guard }) => (guard?.kind === 'unarmed' ? `not armed: ${guard.why}` : null),
     fine: 'no unarmed guard found',
-    remedy:
-      'these boxes will not stop automatically: unpause any that are paused, try "leasehold heartbeat" if their labels are readable, or delete them with "leasehold stop"',
+    remedy: `these boxes will not stop automatically: unpause any that are paused, try "leasehold heartbeat" if their labels are readable, or delete them and any services' data with "leasehold stop"`,
   },
 ]
 

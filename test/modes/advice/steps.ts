@@ -57,11 +57,10 @@ export const withDatabase = (computer) => {
       (await computer.volumes()).filter(({ Name }) => Name.includes('.data-db-')).map(({ Name, CreatedAt }) => Name + CreatedAt),
   }
 }
-export const failsToRestart = repoFile({
-  services: { once: { image: busybox, port: 8080, args: ['sh', '-c', 'mkdir /started && httpd -f -p 8080'] } },
-})
 export const gitInit = shell('git init -q; echo 0 > result')
 export const checkout = [useBusybox, gitInit]
+/** A work tree's box that its next run replaces. */
+export const outdated = (flags) => [gitInit, `run --reuse .${flags} -- echo 1 > result`, 'backend update boxes --set root=readonly']
 export const simulate =
   (verb, kind, flags = '') =>
   async ({ ok, json }) =>
