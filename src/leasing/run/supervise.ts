@@ -94,7 +94,7 @@ const warnOfLeftRunning = async (
 ): Promise<void> => {
   try {
     const leader = await command.leader
-    const left = leader === null ? [] : await findLeftRunning(connection, leader, signal)
+    const left = leader ? await findLeftRunning(connection, leader, signal) : []
     if (left.length > 0) holder.reporter.warn(leftRunningWarning(job ?? programName(words), left), 'transfer')
   } catch (error) {
     if (!signal.aborted) holder.reporter.warn(`could not check the box for the command's background processes: ${messageOf(error)}`)
