@@ -67,7 +67,7 @@ export const define = (command: Command, cli: Cli): void => {
     if (settings.backends.value !== null) {
       const data = settings.data.value
       const { checkDeclared } = await import('./settings/declared.ts')
-      await checkDeclared(settings, await loadProviders({ dataFolder: data, boxesFolder: data, installation: '' as InstallationId }))
+      checkDeclared(settings, await loadProviders({ dataFolder: data, boxesFolder: data, installation: '' as InstallationId }))
     }
     const coordinator = findCoordinator(settings)
     const token = coordinator ? findToken(settings, coordinator) : null

@@ -1,7 +1,6 @@
 /** The dependencies that all parts of the engine share. Created once, at startup. */
 import type { InstallationRow } from '../store/installation.ts'
 import type { Store } from '../store/store.ts'
-import type { Provider } from '../providers/contract.ts'
 import type { Gap } from '../model/lease/limit-gaps.ts'
 import type { DeclaredProject } from '../model/settings/declared.ts'
 import type { AdmissionCaps } from '../model/lease/admission.ts'
@@ -12,6 +11,7 @@ import type { EngineQueue } from './budget/engine-queue.ts'
 import type { Keyring } from './identity/keyring.ts'
 import type { Meter } from './meter.ts'
 import type { Signals } from './pipeline/signals.ts'
+import type { UntimedProvider } from './backends/timing.ts'
 
 /** The part of a logger that the engine uses; telemetry is passed in, never imported. */
 export interface Log {
@@ -28,7 +28,7 @@ export interface EngineContext {
   direct?: true
   store: Store
   /** Wrapped so that every call counts against its account's budget. */
-  providers: ReadonlyMap<string, Provider>
+  providers: ReadonlyMap<string, UntimedProvider>
   budgets: Budgets
   engineQueue: EngineQueue
   /** A provider's configured calls per second and account; null: no limit. */
@@ -76,7 +76,7 @@ export const missingProvider = (name: string): string =>
   `provider "${name}" is not loaded: name its package in providerPackages, and pass that file with --config; or upgrade Leasehold`
 
 /** Throws if the database names a provider that this process has not loaded. */
-export const providerOf = (context: EngineContext, name: string): Provider => {
+export const providerOf = (context: EngineContext, name: string): UntimedProvider => {
   const provider = context.providers.get(name)
   if (!provider) throw new Error(missingProvider(name))
   return provider

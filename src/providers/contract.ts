@@ -63,8 +63,11 @@ export interface ListPrice {
   currency: string
 }
 
+/** Its own timing is the default of its backends. */
 export interface Provider extends Timing {
   readonly name: string
+  /** The timing that a backend's settings give. Default: the values of those names in the result of `parseConfig`. */
+  timingOf?(config: Config): Partial<Timing>
   /** The kind of the resource that is the box, such as `instance`. The other resources of an attempt are its companions. */
   readonly ownerKind: string
   /** Every kind that `list` covers, the owner's first. */

@@ -30,6 +30,7 @@ interface Joined {
   attempt_id: string | null
   number: number
   token: string
+  backend: string
   scope: string
   location: string
   outcome: AttemptEvidence['outcome']
@@ -69,7 +70,7 @@ interface Joined {
 
 const text = (among: string): string => `select l.ref, l.project, l.owner_id, l.owner_name, l.issued_at, l.owner_closed_at,
   i.id as instance_id, i.state as instance_state, i.changed_at, i.terminated_at, i.gave_up_at, i.attempt_id as bound_attempt_id,
-  a.id as attempt_id, a.number, a.token, a.scope, a.location, a.outcome, a.opened_at, a.deadline_at, a.ended_at, a.kind, a.native_id, a.immutable_id, a.mac_key, a.members,
+  a.id as attempt_id, a.number, a.token, a.backend, a.scope, a.location, a.outcome, a.opened_at, a.deadline_at, a.ended_at, a.kind, a.native_id, a.immutable_id, a.mac_key, a.members,
   a.requested, a.power, a.discard, a.orphan,
   s.id as lease_id, s.slug, coalesce(s.owner_name, s.owner) as lease_owner, s.state as lease_state, s.release_deletes, i.fleet, s.keep as lease_keep, s.labels as lease_labels,
   r.id as removal_id, r.state as removal_state, r.cause as removal_cause, r.held_by, r.version, r.identity, r.planned, r.progress, r.baseline,
@@ -90,6 +91,7 @@ const attemptOf = (row: Joined, id: string): AttemptEvidence => ({
   id,
   number: row.number,
   token: row.token,
+  backend: row.backend,
   scope: row.scope,
   location: row.location,
   outcome: row.outcome,

@@ -33,7 +33,7 @@ const warnOfGaps = async (context: EngineContext, settings: Settings): Promise<v
  * @throws CliError exit 2
  */
 export const applyDeclared = async (context: EngineContext, settings: Settings, atEnd: AtEnd): Promise<void> => {
-  await checkDeclared(settings, [...context.providers.values()])
+  checkDeclared(settings, [...context.providers.values()])
   const apply = createDeclarations(
     context,
     parseBackends(settings.backends.value),

@@ -1,18 +1,17 @@
-import { storedConfig } from '../../engine/admin/backends/backends.ts'
+import { engineConfig } from '../../engine/admin/backends/backends.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import { parseBackends } from '../../model/settings/declared.ts'
-import type { Provider } from '../../providers/contract.ts'
 import { messageOf, usageError } from '../support/errors.ts'
+import type { UntimedProvider } from '../../engine/backends/timing.ts'
 
 /** Checks the provider and settings of each declared backend, without contacting its account. @throws CliError exit 2 */
-export const checkDeclared = async ({ backends }: Settings, providers: readonly Provider[]): Promise<void> => {
+export const checkDeclared = ({ backends }: Settings, providers: readonly UntimedProvider[]): void => {
   for (const { project, name, provider, config = {} } of parseBackends(backends.value)) {
     try {
       const found = providers.find((one) => one.name === provider)
       if (!found) throw new Error(`unknown provider "${provider}"; available: ${providers.map((one) => one.name).join(', ')}`)
-      const parsed = found.parseConfig(config)
-      // The engine checks the settings that all backends have, such as prices. Only `completeConfig` would contact the account.
-      await storedConfig({ ...found, parseConfig: () => parsed, completeConfig: () => Promise.resolve(parsed) }, config)
+      found.parseConfig(config)
+      engineConfig(found, config)
     } catch (error) {
       const key = Object.entries(backends.lines ?? {}).find(
         ([one]) => (one.includes('/') ? one : `default/${one}`) === `${project}/${name}`,

@@ -6,13 +6,14 @@ import { counted } from '../../lib/counted.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { moveBackendCommand, otherAccount, removeBackendCommand } from '../../model/account.ts'
-import type { Provider, ScopeOutcome, Config } from '../../providers/contract.ts'
+import type { ScopeOutcome, Config } from '../../providers/contract.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { openAmong } from '../../store/findings.ts'
 import { throttled, WaitsForBudget } from '../budget/deferral.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 import { type EngineContext, isSkipped } from '../context.ts'
+import { type UntimedProvider, timingOf } from './timing.ts'
 
 export interface BackendKey {
   project: string
@@ -90,13 +91,13 @@ export const reportAccount = async (
 }
 
 export const scopeOf = (
-  provider: Provider,
+  provider: UntimedProvider,
   config: Record<string, unknown>,
   options: { isNewBackend?: true; isFresh?: true } = {},
 ): Promise<ScopeOutcome> =>
   withDeadline(
     `reading the account through ${provider.name}`,
-    provider.callDeadlineSeconds * 1000,
+    timingOf(provider, config).callDeadlineSeconds * 1000,
     new AbortController().signal,
     (signal) => provider.scope(config, { ...options, signal }),
   ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error), ...(error instanceof WaitsForBudget && { rate: throttled }) }))

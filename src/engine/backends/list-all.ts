@@ -1,12 +1,13 @@
 /** Lists every kind in every location of a backend, and says whether the listing is complete. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
-import type { Config, Coverage, ListedResource, Provider } from '../../providers/contract.ts'
+import type { Config, Coverage, ListedResource } from '../../providers/contract.ts'
 import { scopeOf } from './account.ts'
+import type { UntimedProvider } from './timing.ts'
 
 export interface ListingTarget {
   backend: string
-  provider: Provider
+  provider: UntimedProvider
   config: Config
   /** Default: the backend's. */
   locations?: readonly string[]

@@ -7,7 +7,7 @@ import type { AttemptRow } from '../../store/attempts.ts'
 import type { EngineContext } from '../context.ts'
 
 /** A remote box is ready only once it has an address, gets its lease's token on entry, and is never reused. */
-export const isRemote = ({ ssh, exec }: Provider): boolean => ssh === true || exec === true
+export const isRemote = ({ ssh, exec }: Pick<Provider, 'ssh' | 'exec'>): boolean => ssh === true || exec === true
 
 /** Derived from the installation's secret, so a repeated create sends the same key and no private key is stored. */
 export const hostKeyOf = ({ installation }: EngineContext, attempt: AttemptRow): ReturnType<typeof sshKeyPair> =>

@@ -17,6 +17,7 @@ import type { CreateInput } from '../leases/create.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
 import { missingProvider } from '../context.ts'
 import { listAll } from '../backends/list-all.ts'
+import { withLongestTiming } from '../backends/timing.ts'
 import type { DirectRuntime } from './runtime.ts'
 
 const backendsOf = async ({ context }: DirectRuntime, provider: string | undefined): Promise<BackendRow[]> =>
@@ -137,8 +138,9 @@ const listOnce = async (backend: string, provider: Provider, config: Listing['co
 /** A box that another command is starting at that moment makes a listing partial. */
 const listTries = 3
 
-const list = async (runtime: DirectRuntime, { name, problem, ...place }: DirectPlace): Promise<Listing> => {
-  const provider = providerNamed(runtime.context, place.provider)
+const list = async (runtime: DirectRuntime, { name, problem, ...place }: DirectPlace, all: readonly DirectPlace[]): Promise<Listing> => {
+  const sharing = all.filter((other) => other.provider === place.provider && other.scope === place.scope)
+  const provider = withLongestTiming(providerNamed(runtime.context, place.provider), sharing)
   const config = JSON.parse(place.config) as Listing['config']
   if (problem !== undefined) {
     const next = `Fix this and retry, or configure the backend with "leasehold backend add ${name} --provider ${provider.name}"`
@@ -159,8 +161,9 @@ export const listDirect = async (
   only: string | undefined,
   { backend, ...options }: { onlyLocal?: boolean; backend?: string } = {},
 ): Promise<Listing[]> => {
-  const places = (await placesOf(runtime, only, options)).filter(({ name }) => name === (backend ?? name))
-  const listings = await Promise.all(places.map((place) => list(runtime, place)))
+  const all = await placesOf(runtime, only, options)
+  const places = all.filter(({ name }) => name === (backend ?? name))
+  const listings = await Promise.all(places.map((place) => list(runtime, place, all)))
   // Backends can share an account, and pages can repeat.
   const met = new Set<string>()
   const isNew = ({ head: { resource } }: ListedBox): boolean => {

@@ -17,6 +17,7 @@ import { identityOf } from '../../store/attempts.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerOf } from '../context.ts'
 import { hasLost } from '../leases/stopped.ts'
+import { withTiming } from '../backends/timing.ts'
 import type { DirectRuntime } from './runtime.ts'
 import type { LeaseRecord } from './record.ts'
 import { creatorOf, withSignature } from '../keeping/ownership.ts'
@@ -61,7 +62,7 @@ export const outOfReach = async (
 const observe = async (runtime: DirectRuntime, record: LeaseRecord, isForHolder: boolean): Promise<BoxRead> => {
   const { lease, instance, attempt, config } = record
   if (!record.hasBackend) return { kind: 'unreadable', why: `backend ${lease.backend} was removed` }
-  const provider = providerOf(runtime.context, lease.provider)
+  const provider = withTiming(providerOf(runtime.context, lease.provider), config)
   const identity = attempt.outcome === 'open' ? null : identityOf(attempt)
   const unreached = provider.isEngine && identity !== null ? null : await outOfReach(runtime, record)
   if (unreached !== null) return unreached
@@ -110,7 +111,7 @@ export const labelsNotUpdated = (leaseID: string, why: string): LeaseholdError =
  */
 export const updateLabels = async ({ context }: DirectRuntime, record: LeaseRecord, to: MovingFacts, nowMs?: number): Promise<boolean> => {
   const { lease, attempt, config } = record
-  const provider = providerOf(context, lease.provider)
+  const provider = withTiming(providerOf(context, lease.provider), config)
   const identity = identityOf(attempt)
   const relabel = provider.relabel?.bind(provider)
   if (identity === null || !relabel) throw labelsNotUpdated(lease.id, 'it has no box with updatable labels')

@@ -6,7 +6,6 @@ import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
 import { withNotes } from '../../model/direct/auto-cleanup.ts'
 import { type AutoCleanup, shortWaitWarnings, waitNotes } from '../../model/direct/wait.ts'
-import { defaultBootDeadlineSeconds } from '../../model/provision/boot.ts'
 import { claimRefusal, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
 import { readySinceCreation } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -19,6 +18,7 @@ import { leaseFacts } from '../facts.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { engineWarnings } from '../leases/access.ts'
 import { createLease, putLease, type Created, type CreateInput } from '../leases/create.ts'
+import { timingOf } from '../backends/timing.ts'
 import { abandonedKeptLeases } from './auto-cleanup.ts'
 import { ensureBackend, followEngine } from './backends.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, outOfReach } from './box.ts'
@@ -82,7 +82,7 @@ const rollBack = async (
 
 /** Each attempt gets twice its create deadline, and then the time to boot. */
 const untilProvisioned = async (runtime: DirectRuntime, first: LeaseRecord, signal: AbortSignal): Promise<LeaseRecord> => {
-  const { createDeadlineSeconds, bootDeadlineSeconds = defaultBootDeadlineSeconds } = providerOf(runtime.context, first.lease.provider)
+  const { createDeadlineSeconds, bootDeadlineSeconds } = timingOf(providerOf(runtime.context, first.lease.provider), first.config)
   const stageOf = ({ lease, attempt }: LeaseRecord): string => `${lease.state} ${attempt.number} ${attempt.outcome}`
   let record = first
   for (let stage = ''; record.lease.state === 'provisioning' && stageOf(record) !== stage;) {

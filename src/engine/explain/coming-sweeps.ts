@@ -7,7 +7,7 @@ import type { PlanDecision, PlanEntry } from '../../model/sweep/limits.ts'
 import { planWith } from '../../model/sweep/plans.ts'
 import { eligibleAt } from '../../model/sweep/quarantine.ts'
 import { circuitOf } from '../../store/circuits.ts'
-import { findBackend } from '../../store/backends.ts'
+import { listBackends } from '../../store/backends.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import { planById } from '../../store/plans.ts'
 import { unfinishedRemovalsOf } from '../../store/removals.ts'
@@ -104,8 +104,9 @@ type ComingSweeps = Partial<Pick<ExplainInput, 'sweeps' | 'plan' | 'manual' | 'a
 export const comingSweeps = async (session: Session, scene: Scene, row: FindingRow, status: OrphanStatus): Promise<ComingSweeps> => {
   const [project, name, { context, now }] = [row.project ?? '', row.backend ?? '', scene]
   const cleanup = await session.db.selectFrom('cleanups').selectAll().where('id', '=', `${project}/${name}`).executeTakeFirst()
-  const backend = await findBackend(session, project, name)
-  const work = cleanup && backend && sweepWork(context, cleanup, backend)
+  const backends = await listBackends(session, project)
+  const backend = backends.find((one) => one.name === name)
+  const work = cleanup && backend && sweepWork(context, cleanup, backend, backends)
   if (!cleanup || !work) return {}
   const [newest] = await listSweeps(session, { project, backend: name, limit: 1 })
   const report = JSON.parse(newest?.certificate ?? 'null') as SweepReport | null

@@ -18,7 +18,6 @@ import { blockedRecheckMs, nextTryMs, retryBudgetMs } from '../../model/removal/
 import { canWithdraw } from '../../model/removal/state.ts'
 import type { Facts } from '../../model/removal/steps.ts'
 import { awaitsAcknowledgement, isMissing } from '../../model/removal/stopped.ts'
-import { marginMs } from '../../model/settings/sweep.ts'
 import { waitsUntil } from '../../store/due.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { missingProvider } from '../context.ts'
@@ -242,7 +241,7 @@ const answerOf = (scene: Scene, work: RemovalWork, facts: Facts): Answer => {
 
 const closed = (scene: Scene, { removal: row, config, isAccountLeft }: RemovalWork, { removal }: Facts): Answer => {
   const how = manualSteps(remainingOf(row, removal.attempt.machine), isAccountLeft ? undefined : scene.provider, config)
-  const settledAt = (scene.owner.instance?.changed_at ?? 0) + marginMs(scene.provider ?? {})
+  const settledAt = (scene.owner.instance?.changed_at ?? 0) + scene.marginMs
   const unswept: Outlook = {
     standing: 'unmanaged',
     notes: [`Backend ${row.backend} has left account ${row.scope}, and no longer sweeps it.`],

@@ -1,14 +1,13 @@
 /** Explains which sweeps saw a resource, what they could not list, and which sweep settings apply. */
 import { briefDuration } from '../../lib/duration.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
-import { marginMs, type SweepSettings } from '../../model/settings/sweep.ts'
+import type { SweepSettings } from '../../model/settings/sweep.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import { listSweeps, sweepById, type SweepRow } from '../../store/sweeps.ts'
-import type { EngineContext } from '../context.ts'
 import type { SweepReport } from '../sweep/report.ts'
-import type { Owner } from './owner.ts'
 import { node } from './types.ts'
+import type { Scene } from './scene.ts'
 
 const reportOf = (row: SweepRow | undefined): SweepReport | null =>
   row === undefined || row.certificate === null ? null : (JSON.parse(row.certificate) as SweepReport)
@@ -85,7 +84,7 @@ export const settingsNode = (provider: string, { mode, intervalMs, graceMs }: Sw
 /**
  * What the backend's latest sweep saw of an active instance's resource. Null if the instance is not active, or an open finding covers it.
  */
-export const ownerSeenNode = async (session: Session, context: EngineContext, owner: Owner): Promise<ExplanationNode | null> => {
+export const ownerSeenNode = async (session: Session, { owner, provider, marginMs }: Scene): Promise<ExplanationNode | null> => {
   const { instance, readAt } = owner
   if (instance === null || !['provisioning', 'idle', 'busy'].includes(instance.state)) return null
   if (owner.findings.some((row) => row.code === 'not-seen' || row.code === 'missing')) return null
@@ -94,8 +93,7 @@ export const ownerSeenNode = async (session: Session, context: EngineContext, ow
   if (newest === undefined || report === null) return node('sweep', readAt, 'No sweep of the backend has finished yet')
   const about = (fact: string): ExplanationNode => node('sweep', report.startedAt, `Sweep ${newest.id} ${fact}`)
   if (raisedError(report) !== null) return about(`failed: ${report.error}`)
-  const provider = context.providers.get(instance.provider)
-  const visibleAt = instance.changed_at + marginMs(provider ?? {})
+  const visibleAt = instance.changed_at + marginMs
   if (visibleAt > report.startedAt) return about('started before the resource was guaranteed to be visible')
   const cell = report.cells.find((one) => one.location === instance.location && one.kind === provider?.ownerKind)
   if (cell === undefined) return about(`did not list ${instance.location}`)

@@ -151,7 +151,8 @@ export const findResource = async (
     }
   }
   const candidates = backends.filter(({ provider }) => search.prefix === '' || provider === 'docker')
-  await Promise.all(candidates.flatMap((backend) => unenrolledWork(context, backend) ?? []).map(ask))
+  const works = await Promise.all(candidates.map((backend) => unenrolledWork(context, backend)))
+  await Promise.all(works.filter((work) => work !== undefined).map(ask))
   if (purpose === 'hold' && strays[0]) throw strayError(given, strays[0].tags.ref)
   if (keys.length > 0 || failures.length === 0) return onlyKey(given, keys)
   throw new LeaseholdError(

@@ -111,7 +111,8 @@ const explainOwner = async (session: Session, context: EngineContext, named: OfO
   if (!owner) return undefined
   const finding = named.removalId === undefined && owner.leftTo === null ? decisive(owner) : undefined
   const ofAttempt = named.attemptId === undefined || finding?.attempt_id === named.attemptId
-  const concluded = conclude(named, await loadScene(session, context, owner, now))
+  const scene = await loadScene(session, context, owner, now)
+  const concluded = conclude(named, scene)
   if (finding && ofAttempt) {
     const explained = await explainFinding(session, context, finding, now)
     if (concluded.verdict !== 'gone' || showsRecorded(finding, owner)) return { ...explained, type: named.type, subject: named.subject }
@@ -119,7 +120,7 @@ const explainOwner = async (session: Session, context: EngineContext, named: OfO
     const tree = conclusionNode(gone, now, [leftoverNode(finding, explained), ...ownerNodes(owner)])
     return { ...gone, tree, type: named.type, subject: named.subject, project: owner.project }
   }
-  const seen = await ownerSeenNode(session, context, owner)
+  const seen = await ownerSeenNode(session, scene)
   return {
     ...concluded,
     contents: contentsOf(owner),

@@ -282,7 +282,7 @@ export const readLive = async (context: EngineContext, actor: Actor, key: string
   let last: LiveRead = { kind: 'unknown', why: '' }
   let failed: LiveRead | undefined
   for (const backend of backends) {
-    const work = unenrolledWork(context, backend)
+    const work = await unenrolledWork(context, backend)
     if (!work) continue
     try {
       last = await withDeadline('the lookup', deadlineMs, signal, (inner) =>

@@ -7,9 +7,9 @@ import type { Ref } from '../../model/ids.ts'
 import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
-import type { SweepMode } from '../../model/settings/sweep.ts'
+import { type SweepMode, marginMs } from '../../model/settings/sweep.ts'
 import { stopText } from '../../model/installation/stop.ts'
-import type { Provider } from '../../providers/contract.ts'
+import type { Config, Provider } from '../../providers/contract.ts'
 import { companionsOf, identityOf, isNewerThanBackup, lacksBackstop, type AttemptRow } from '../../store/attempts.ts'
 import { listBackends, projectsSharing } from '../../store/backends.ts'
 import { circuitOf } from '../../store/circuits.ts'
@@ -24,6 +24,7 @@ import { backstopSeconds } from '../backends/rearm.ts'
 import { backstopDestroys, recordedDeadline } from '../keeping/deadline.ts'
 import type { EngineContext } from '../context.ts'
 import { readRemovals, type RemovalWork } from '../remove/load.ts'
+import { sweepMarginMs, withTiming } from '../backends/timing.ts'
 import { fleetCauseOf } from './fleet.ts'
 import type { Owner } from './owner.ts'
 import type { Conclusion } from './types.ts'
@@ -33,6 +34,8 @@ export interface Scene {
   owner: Owner
   now: number
   provider: Provider | undefined
+  /** Of the sweeps of the owner's backend. */
+  marginMs: number
   mode: SweepMode
   graceMs: number
   /** When its fleet will delete the idle box. */
@@ -112,7 +115,10 @@ export const loadScene = async (session: Session, context: EngineContext, owner:
   const ids = owner.removals.map((row) => row.id)
   const works = (await readRemovals(session, ids, now)).filter((work) => work !== undefined)
   const newer = owner.attempts.find((one) => isNewerThanBackup(one))
-  const otherProjects = newer && owner.instance === null ? projectsSharing(await listBackends(session, null), newer) : []
+  const backends = await listBackends(session, null)
+  const backend = backends.find((one) => one.project === attempt?.project && one.name === attempt.backend)
+  const loaded = context.providers.get(name)
+  const otherProjects = newer && owner.instance === null ? projectsSharing(backends, newer) : []
   const sharedHolds = holds.filter((one) => one.target_type === 'project' && otherProjects.includes(one.target_id))
   const blocksOn = ({ otherProjects: _shared, ...target }: RemovalTarget): Blocker[] => [
     ...obstacles(
@@ -126,7 +132,8 @@ export const loadScene = async (session: Session, context: EngineContext, owner:
     context,
     owner,
     now,
-    provider: context.providers.get(name),
+    provider: loaded && withTiming(loaded, backend ? (JSON.parse(backend.config) as Config) : null),
+    marginMs: loaded ? sweepMarginMs(loaded, backend, backends) : marginMs({}),
     mode: context.sweepSettings(name).mode.value,
     graceMs: context.sweepSettings(name).graceMs.value,
     fleetCause: await fleetCauseOf(session, context, owner, now),

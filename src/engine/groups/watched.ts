@@ -5,7 +5,7 @@ import { remainingMachine } from '../../model/removal/backstop.ts'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { Facts } from '../../model/removal/steps.ts'
-import type { Config, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import type { Config, ResourceIdentity } from '../../providers/contract.ts'
 import { companionsOf, identityOf, isNewerThanBackup, knownMachine, type AttemptRow } from '../../store/attempts.ts'
 import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
 import { leasesByIds, type LeaseRow } from '../../store/leases.ts'
@@ -13,6 +13,7 @@ import { unfinishedRemovalsOf, type RemovalRow } from '../../store/removals.ts'
 import type { EngineContext } from '../context.ts'
 import { factsOf, readRemovals } from '../remove/load.ts'
 import type { KeepingSubject } from '../keeping/read.ts'
+import { withTiming } from '../backends/timing.ts'
 
 export interface Watched extends KeepingSubject {
   instance: InstanceRow | undefined
@@ -47,8 +48,10 @@ export const loadWatched = (context: EngineContext, attempts: readonly AttemptRo
     const backends = await session.db.selectFrom('backends').select(['project', 'name', 'provider', 'scope', 'config']).execute()
     return attempts.flatMap((attempt): Watched[] => {
       const backend = backends.find(({ project, name }) => project === attempt.project && name === attempt.backend)
-      const provider: Provider | undefined = context.providers.get(backend?.provider ?? '')
-      if (!backend || !provider) return []
+      const loaded = context.providers.get(backend?.provider ?? '')
+      if (!backend || !loaded) return []
+      const config = JSON.parse(backend.config) as Config
+      const provider = withTiming(loaded, config)
       const instance = instances.get(attempt.instance_id)
       const isOver = attempt.outcome === 'abandoned' || attempt.outcome === 'absent'
       if (isOver && hasLeftAccount(backend, attempt.scope)) return []
@@ -66,7 +69,6 @@ export const loadWatched = (context: EngineContext, attempts: readonly AttemptRo
         project: attempt.project,
         scope: attempt.scope,
       }
-      const config = JSON.parse(backend.config) as Config
       const lease = leases.get(instance?.lease_id ?? '')
       return [{ attempt, provider, config, standing: isOrphan ? 'orphan' : 'own', known, instance, lease, removal, machine, target }]
     })

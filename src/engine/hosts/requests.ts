@@ -24,6 +24,7 @@ import { chooseBackend } from '../provision/choose-backend.ts'
 import { insertPlaceholder } from '../provision/placeholder.ts'
 import { event, instanceTarget } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
+import { withTiming } from '../backends/timing.ts'
 import { releasableAt, releaseAt } from './upkeep.ts'
 
 const stateOf = ({ instance, attempt, hasOpenAttempt }: HostRecord): HostView['state'] => {
@@ -132,7 +133,7 @@ export const releaseHost = async (context: EngineContext, actor: Actor, id: stri
       context,
       { config },
       attempt,
-      providerOf(context, instance.provider),
+      withTiming(providerOf(context, instance.provider), config),
       identity,
       new AbortController().signal,
     )

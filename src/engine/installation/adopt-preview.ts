@@ -39,7 +39,7 @@ export interface ListedAccounts {
 const nothing: ListedAccounts = { newer: [], heldNewer: [], orphans: [], gaps: [], epochs: [] }
 
 const listAccount = async (context: EngineContext, backend: BackendRow, signal: AbortSignal): Promise<ListedAccounts> => {
-  const work = unenrolledWork(context, backend)
+  const work = await unenrolledWork(context, backend)
   if (!work) return nothing
   const gap = (why: string): string[] => [`${work.cleanup.id} (${redact(why)})`]
   const listed = await inspect(context, work, signal).catch((error: unknown) => ({ kind: 'raised', error: errorText(error) }) as const)

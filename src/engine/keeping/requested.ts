@@ -8,11 +8,12 @@ import { fleetId } from '../../store/fleets.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { leasesByIds } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
+import type { UntimedProvider } from '../backends/timing.ts'
 
 type Labels = Record<string, string>
 
 /** @param labels of the lease or fleet */
-export const requestedFrom = (provider: Provider | undefined, config: Config, labels: Labels): Requested =>
+export const requestedFrom = (provider: UntimedProvider | undefined, config: Config, labels: Labels): Requested =>
   requestedOf({
     labels,
     config,

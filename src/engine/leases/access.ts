@@ -16,6 +16,7 @@ import type { RefreshOutcome, ResourceIdentity } from '../../providers/contract.
 import { WaitsForBudget } from '../budget/deferral.ts'
 import { isSkipped, providerOf, type EngineContext } from '../context.ts'
 import { remoteAccess } from '../backends/remote-access.ts'
+import { timingOf } from '../backends/timing.ts'
 
 /** More frequent heartbeats cause no extra provider calls. */
 const everyMs = 60_000
@@ -44,12 +45,13 @@ const requestAccess = async (
   const refresh = provider.refreshAccess?.bind(provider)
   const backend = await context.store.read((session) => findBackend(session, lease.project, lease.backend))
   if (!refresh || !backend) return undefined
+  const config = JSON.parse(backend.config) as Record<string, unknown>
   try {
     const answer = await withDeadline(
       `refreshing access to ${identity.nativeId}`,
-      provider.callDeadlineSeconds * 1000,
+      timingOf(provider, config).callDeadlineSeconds * 1000,
       new AbortController().signal,
-      (signal) => refresh(identity, JSON.parse(backend.config) as Record<string, unknown>, { signal }, current),
+      (signal) => refresh(identity, config, { signal }, current),
     )
     return answer.rate?.throttled === true ? undefined : answer
   } catch (error) {

@@ -13,6 +13,7 @@ import { checkBy } from '../../store/lease-checks.ts'
 import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import { providerOf, type EngineContext } from '../context.ts'
+import { withTiming } from '../backends/timing.ts'
 import { readLeftovers } from './leftovers.ts'
 import { applyEnded, applyLost } from './lost.ts'
 
@@ -106,7 +107,8 @@ export const checkIfWarned = async (context: EngineContext, lease: LeaseRow, ref
     return now?.access_warning ? findBackend(session, lease.project, lease.backend) : undefined
   })
   if (!backend) return
-  const checked = { backend, provider: providerOf(context, lease.provider), config: JSON.parse(backend.config) as Record<string, unknown> }
+  const config = JSON.parse(backend.config) as Record<string, unknown>
+  const checked = { backend, provider: withTiming(providerOf(context, lease.provider), config), config }
   await checkMachines(context, checked, [ref], new AbortController().signal)
 }
 

@@ -13,6 +13,7 @@ import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { periodic, type Periodic } from '../pipeline/periodic.ts'
 import { createReach } from '../backends/reachability.ts'
+import { withTiming } from '../backends/timing.ts'
 import { checkMachines, type Checked } from './check-machine.ts'
 import { maySignify, reportForbiddenSigns } from './forbidden-signs.ts'
 import { noticeListedSigns, signFields } from './listed-signs.ts'
@@ -92,7 +93,8 @@ export const createLeaseChecks = (context: EngineContext, intervalMs: number): L
     const provider = context.providers.get(backend.provider)
     const { project, name, scope } = backend
     if (!provider || scope === null) return
-    const checked = { backend, provider, config: JSON.parse(backend.config) as Record<string, unknown> }
+    const config = JSON.parse(backend.config) as Record<string, unknown>
+    const checked = { backend, provider: withTiming(provider, config), config }
     // A replica that cannot reach the account leaves the check to one that can.
     if ((await reach({ ...checked, project, backend: name }, scope, signal)) !== null) return
     await admit(context, provider, { scope }, 'read')

@@ -22,13 +22,15 @@ import { auditOperator } from '../operator-audit.ts'
 import { lockMs } from '../pipeline/index.ts'
 import { backstopSeconds, rearm } from '../backends/rearm.ts'
 import { event, leaseTarget } from '../record.ts'
+import { withTiming } from '../backends/timing.ts'
 import { getLease, requireManage } from './find.ts'
 import { leaseNotFound, resolveLease } from './name.ts'
 
 export const cannotExtend = ({ id }: LeaseRow, why: string): LeaseholdError =>
   new LeaseholdError('cannot_extend', `${id} was not extended: ${why}`)
 
-export const hasFixedBackstop = (provider: Provider): boolean => provider.backstop !== 'none' && provider.rearm === undefined
+export const hasFixedBackstop = (provider: Pick<Provider, 'backstop' | 'rearm'>): boolean =>
+  provider.backstop !== 'none' && provider.rearm === undefined
 
 export const recordExtension = async (tx: Tx, actor: Actor, lease: LeaseRow, ttlSeconds: number): Promise<void> => {
   const payload = {
@@ -112,7 +114,8 @@ export const extendLease = async (
   const now = await store.now()
   const found = await store.read((session) => resolveLease(session, actor, key, now))
   requireManage(actor, found)
-  const provider = providerOf(context, found.provider)
+  const backend = await store.read((session) => findBackend(session, found.project, found.backend))
+  const provider = withTiming(providerOf(context, found.provider), backend ? (JSON.parse(backend.config) as Config) : null)
   if (hasFixedBackstop(provider))
     throw cannotExtend(found, `provider ${provider.name} fixes a machine's lifetime when it is created. Create a lease with a longer --ttl`)
   const { before, lock } = await store.write(async (tx) => {

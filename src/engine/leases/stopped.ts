@@ -20,6 +20,7 @@ import { type EngineContext, isSkipped, providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { leaseToken } from '../identity/lease-token.ts'
 import { holdBackstopSeconds, holdTargetOf } from '../keeping/deadline.ts'
+import { withTiming } from '../backends/timing.ts'
 import { refreshAccess } from './access.ts'
 import { accessTo, boxOfHolder } from './find.ts'
 
@@ -33,10 +34,10 @@ export interface LeasedBox {
 /** Undefined if there is no box yet, or this replica cannot reach it. */
 export const callOnBox = async <T>(
   context: EngineContext,
-  { lease, attempt }: LeasedBox,
+  { lease, attempt, config }: LeasedBox,
   call: (provider: Provider, identity: ResourceIdentity, context: CallContext) => Promise<T> | undefined,
 ): Promise<T | undefined> => {
-  const [provider, identity] = [providerOf(context, lease.provider), identityOf(attempt)]
+  const [provider, identity] = [withTiming(providerOf(context, lease.provider), config), identityOf(attempt)]
   if (identity === null || attempt.outcome !== 'bound' || lease.state === 'provisioning' || isSkipped(context, lease)) return undefined
   const work = (signal: AbortSignal): Promise<T | undefined> => Promise.resolve(call(provider, identity, { signal }))
   return withDeadline(`reaching ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, new AbortController().signal, work)
@@ -101,7 +102,7 @@ export const restartAtCoordinator = async (context: EngineContext, box: LeasedBo
   const hasToken = instance.fleet === null && !withholdsToken(lease.labels)
   return startBox(context, box, {
     secretEnvironment: hasToken ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
-    ...(isRetained && { lifetimeSeconds: holdBackstopSeconds(providerOf(context, lease.provider)) }),
+    ...(isRetained && { lifetimeSeconds: holdBackstopSeconds(withTiming(providerOf(context, lease.provider), box.config)) }),
   })
 }
 

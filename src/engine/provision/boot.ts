@@ -1,7 +1,7 @@
 /** Polls a created box until it is ready, and replaces one that fails to boot. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { redact } from '../../lib/redact.ts'
-import { defaultBootDeadlineSeconds, classifyBoot, type BootRead } from '../../model/provision/boot.ts'
+import { classifyBoot, type BootRead } from '../../model/provision/boot.ts'
 import { isLaunchedWith } from '../../model/keeping/launch.ts'
 import { nextPlacement } from '../../model/provision/machine.ts'
 import { classifySetup, readSetup, setupFolder } from '../../model/provision/setup.ts'
@@ -12,6 +12,7 @@ import { undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { isRemote, remoteAccess } from '../backends/remote-access.ts'
+import { fallbackTiming } from '../../model/provision/timing.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
@@ -83,7 +84,7 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
   const seen = pending ?? readAs(provider, read)
   const boot = classifyBoot(seen, ageMs, {
     visibleAfterMs: attempt.deadline_at - (attempt.called_at ?? attempt.opened_at) + provider.visibilitySeconds * 1000,
-    bootDeadlineMs: (provider.bootDeadlineSeconds ?? defaultBootDeadlineSeconds) * 1000,
+    bootDeadlineMs: (provider.bootDeadlineSeconds ?? fallbackTiming.bootDeadlineSeconds) * 1000,
   })
   const readsSetup = boot.kind === 'ready' && awaitsSetup(work) && provider.outputOf !== undefined
   const words = ['/bin/sh', '-c', readSetup, 'leasehold', setupFolder(attempt.ref)]

@@ -5,12 +5,13 @@ import { LeaseholdError } from '../../model/errors.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { machineRefusal, type MachineSpec } from '../../model/provision/machine.ts'
 import { requireServicesAllowed, type Services } from '../../model/provision/services.ts'
-import type { Config, Provider } from '../../providers/contract.ts'
+import type { Config } from '../../providers/contract.ts'
 import { listBackends, setBackendScope, type BackendRow } from '../../store/backends.ts'
 import { rememberScope } from '../../store/scopes.ts'
 import { isAdmin, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { refuseBackend, requireActiveProject } from '../reports/validate-filters.ts'
+import { timingOf, type UntimedProvider } from '../backends/timing.ts'
 import type { Place } from './placeholder.ts'
 
 const unavailable = (message: string): never => {
@@ -56,7 +57,7 @@ export const ensureScope = async (context: EngineContext, backend: BackendRow): 
   const provider = context.providers.get(backend.provider) ?? unavailable(`this coordinator has no provider "${backend.provider}"`)
   const answer = await withDeadline(
     `reading the account of backend ${backend.name}`,
-    provider.callDeadlineSeconds * 1000,
+    timingOf(provider, configOf(backend)).callDeadlineSeconds * 1000,
     new AbortController().signal,
     (signal) => provider.scope(JSON.parse(backend.config) as Record<string, unknown>, { signal }),
   ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }) as const)
@@ -70,7 +71,7 @@ export const ensureScope = async (context: EngineContext, backend: BackendRow): 
 
 const configOf = (backend: BackendRow): Config => JSON.parse(backend.config) as Config
 
-const locationsOf = (provider: Provider, backend: BackendRow): readonly string[] =>
+const locationsOf = (provider: UntimedProvider, backend: BackendRow): readonly string[] =>
   provider.locationsOf?.(configOf(backend)) ?? provider.locations
 
 /** @throws LeaseholdError bad_request or forbidden, if the backend does not allow the machine or its provider would refuse the labels */
@@ -120,6 +121,6 @@ export const chooseBackend = async (
     scope: await ensureScope(context, backend),
     location: machine.region ?? locationsOf(provider, backend)[0] ?? 'default',
     machine,
-    deadlineMs: provider.createDeadlineSeconds * 1000,
+    deadlineMs: timingOf(provider, configOf(backend)).createDeadlineSeconds * 1000,
   }
 }

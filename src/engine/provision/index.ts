@@ -18,6 +18,7 @@ import { requestToRecord } from '../keeping/requested.ts'
 import { isLockValid, type RowLock, type PipelineSpec } from '../pipeline/index.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { createReach, type Reach, type Unreached } from '../backends/reachability.ts'
+import { withTiming } from '../backends/timing.ts'
 import { accountRejection } from './account.ts'
 import { applyOutOfReach, closeUncalled, failCreate, openNextAttempt } from './end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './call.ts'
@@ -202,7 +203,7 @@ export const provisionPipeline = (
     if (!work) return
     // A terminated instance is never created again, whatever made it due (I9).
     if (work.instance.state === 'terminated') return store.write((tx) => retryAfter(tx, lock, work, null))
-    const provider = providerOf(context, work.instance.provider)
+    const provider = withTiming(providerOf(context, work.instance.provider), work.config)
     const isHost = work.instance.host_zone !== null && work.attempt?.outcome === 'bound'
     const upkeep = isHost || isFleetUpkeep(work.instance)
     if (!upkeep && work.instance.state === 'busy' && work.lease?.state === 'active') return reschedule(context, lock, work, { dueIn: null })

@@ -9,6 +9,7 @@ import { leaseToken } from '../identity/lease-token.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
 import { hostKeyOf, isRemote } from '../backends/remote-access.ts'
 import { requestedCountLabel } from '../keeping/requested.ts'
+import { withTiming } from '../backends/timing.ts'
 import { lifetimeMs, type ProvisionWork } from './load.ts'
 
 type Requester = Pick<ProvisionWork, 'instance' | 'lease' | 'fleet' | 'config'>
@@ -41,7 +42,7 @@ export const requestOf = (
   calledAt: number,
 ): CreateRequest => {
   const { instance, lease, fleet } = work
-  const provider = providerOf(context, instance.provider)
+  const provider = withTiming(providerOf(context, instance.provider), work.config)
   // User data and pod specifications can be read through a cloud's API, so the CLI passes the token when it enters a remote box.
   const hasToken = lease && !fleet && !isRemote(provider) && !withholdsToken(lease.labels)
   const labels = labelsOf(work)

@@ -16,10 +16,9 @@ import type {
 import { recordedKindsOf } from '../../store/attempts.ts'
 import { forRemoval } from '../budget/admit.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
-import { providerOf } from '../context.ts'
 import { withForeignDisks } from '../keeping/foreign-disks.ts'
 import { withSignature } from '../keeping/ownership.ts'
-import type { Pass } from './pass.ts'
+import { type Pass, providerOfPass } from './pass.ts'
 
 const call = async <T>(
   pass: Pass,
@@ -28,7 +27,7 @@ const call = async <T>(
   failed: (error: string) => T,
   deadlineSeconds?: number,
 ): Promise<T> => {
-  const provider = providerOf(pass.context, pass.removal.provider)
+  const provider = providerOfPass(pass)
   try {
     const deadlineMs = (deadlineSeconds ?? provider.callDeadlineSeconds) * 1000
     return await withDeadline(what, deadlineMs, pass.lock.signal, (signal) => send(provider, forRemoval(signal)))

@@ -9,6 +9,7 @@ import { forRemoval } from '../budget/admit.ts'
 import type { EngineContext } from '../context.ts'
 import { batch, type PipelineSpec, type RowLock } from '../pipeline/index.ts'
 import { createReach } from '../backends/reachability.ts'
+import { withTiming } from '../backends/timing.ts'
 import { createDeleter } from './delete.ts'
 import { writeFinished, type Finished } from './finish.ts'
 import { giveUp, writeDropped } from './give-up.ts'
@@ -78,7 +79,9 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
   const runPass = async (lock: RowLock, work: Awaited<ReturnType<typeof load>>): Promise<void> => {
     if (!work) return ifLocked({ context, lock }, (tx) => unlockRemoval(tx, lock.id, null))
     const facts = factsOf(context, work)
-    const pass: Pass = { ...work, context, reach, lock, facts, provider: context.providers.get(work.removal.provider), isAdmitted: false }
+    const loaded = context.providers.get(work.removal.provider)
+    const provider = loaded && withTiming(loaded, work.backendMissing ? null : work.config)
+    const pass: Pass = { ...work, context, reach, lock, facts, provider, isAdmitted: false }
     let step: Step | null = nextStep(facts)
     while (step !== null) step = await perform(pass, step)
   }

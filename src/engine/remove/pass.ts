@@ -10,7 +10,7 @@ import type { NewEvent } from '../../store/event-rows.ts'
 import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { EngineContext } from '../context.ts'
+import { type EngineContext, missingProvider } from '../context.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import type { Reach } from '../backends/reachability.ts'
 import { event, instanceTarget, leaseTarget, reportFinding, resourceTargets, type Target } from '../record.ts'
@@ -24,6 +24,12 @@ export interface Pass extends RemovalWork {
   facts: Facts
   /** The rate budget has admitted this pass. */
   isAdmitted: boolean
+}
+
+/** Throws if this process has not loaded the removal's provider. */
+export const providerOfPass = ({ provider, removal }: Pass): Provider => {
+  if (!provider) throw new Error(missingProvider(removal.provider))
+  return provider
 }
 
 /** Runs `write` only if the row lock is still this worker's (I3). */

@@ -11,14 +11,13 @@ import { leaseById } from '../../store/leases.ts'
 import { removalsOfAttempt } from '../../store/removals.ts'
 import { admit } from '../budget/admit.ts'
 import { consistencyWindowEnd } from '../backends/consistency-window.ts'
-import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import type { Reach, Unreached } from '../backends/reachability.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
 import { withSignature } from '../keeping/ownership.ts'
 import { findByRef, inspectGroup, operationError, readMember } from './calls.ts'
 import { recordMachineState } from './charge.ts'
-import type { Pass } from './pass.ts'
+import { type Pass, providerOfPass } from './pass.ts'
 
 const readAccount = (pass: Pass, provider: Provider, as: Parameters<Reach>[3]): Promise<Unreached | null> => {
   const { removal, config, backendMissing } = pass
@@ -74,7 +73,7 @@ const admitOnce = async (pass: Pass, provider: Provider): Promise<void> => {
 
 export const performRead = async (pass: Pass, step: ReadStep): Promise<Reads> => {
   const { context, removal } = pass
-  const provider = providerOf(context, removal.provider)
+  const provider = providerOfPass(pass)
   if (step.of !== 'account') await admitOnce(pass, provider)
   switch (step.of) {
     case 'account':

@@ -7,6 +7,7 @@ import { inOrder } from '../../model/removal/topology.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf, recordedKindsOf } from '../../store/attempts.ts'
 import type { EngineContext } from '../context.ts'
+import { withTiming } from '../backends/timing.ts'
 import type { RemovalWork } from './load.ts'
 
 /** A user or a row lock waits for the result. */
@@ -90,9 +91,10 @@ export const inspectRemaining = async (context: EngineContext, subject: Subject,
   const stopped = stoppedOf(removal)
   const bare = { ...removal, stopped: stopped === null ? null : JSON.stringify({ ...stopped, seen: undefined }) }
   const known = remainingOf(bare, identityOf(attempt))
-  const provider = context.providers.get(removal.provider)
-  if (!provider) return unread(known, `this coordinator has no provider "${removal.provider}"`)
+  const loaded = context.providers.get(removal.provider)
+  if (!loaded) return unread(known, `this coordinator has no provider "${removal.provider}"`)
   if (backendMissing) return unread(known, `backend ${removal.backend} no longer exists`)
+  const provider = withTiming(loaded, subject.config)
   const ms = Math.min(longestMs, provider.callDeadlineSeconds * 1000)
   try {
     return await withDeadline(`reading the remaining resources of ${removal.ref}`, ms, signal, (inner) =>

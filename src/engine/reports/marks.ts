@@ -1,10 +1,10 @@
 /** Marks list entries for which a filter could not be evaluated (see `model/reports/filter.ts`). */
-import type { Provider } from '../../providers/contract.ts'
 import { parseLabel, type ReportFilter, type Shown } from '../../model/reports/filter.ts'
 import type { ReportConditions } from '../../store/report-conditions.ts'
+import type { UntimedProvider } from '../backends/timing.ts'
 
 /** @param now the time from which ages count, in ms */
-export const conditionsOf = (providers: ReadonlyMap<string, Provider>, asked: ReportFilter, now: number): ReportConditions => ({
+export const conditionsOf = (providers: ReadonlyMap<string, UntimedProvider>, asked: ReportFilter, now: number): ReportConditions => ({
   owner: asked.owner ?? null,
   kind: asked.kind ?? null,
   perhapsOf: [...providers.keys()].filter((name) => asked.kind !== undefined && companionsOf(providers, name).includes(asked.kind)),
@@ -13,7 +13,7 @@ export const conditionsOf = (providers: ReadonlyMap<string, Provider>, asked: Re
 })
 
 /** The kinds that a provider may create besides the machine. */
-export const companionsOf = (providers: ReadonlyMap<string, Provider>, name: string): readonly string[] => {
+export const companionsOf = (providers: ReadonlyMap<string, UntimedProvider>, name: string): readonly string[] => {
   const provider = providers.get(name)
   return (provider?.kinds ?? []).filter((kind) => kind !== provider?.ownerKind)
 }

@@ -3,26 +3,29 @@
  * reschedules those with no reason to list. This takes no lock and no provider call.
  */
 import { nextDue } from '../../model/sweep/index.ts'
-import { marginMs } from '../../model/settings/sweep.ts'
+import { listBackends } from '../../store/backends.ts'
 import { deferCleanups } from '../../store/cleanups.ts'
 import type { EngineContext } from '../context.ts'
+import { type Placed, sweepMarginMs } from '../backends/timing.ts'
 import { gateOf, readDueGates, type DueGate } from './gate.ts'
 
 const batch = 200
 
 /** False if a denied kind needs a probe, or this process cannot list the provider. */
-const isIdle = (context: EngineContext, row: DueGate, now: number): boolean => {
+const isIdle = (context: EngineContext, row: DueGate, backends: readonly Placed[], now: number): boolean => {
   const provider = context.providers.get(row.provider)
+  const backend = backends.find(({ project, name }) => `${project}/${name}` === row.id)
   if (provider?.list === undefined) return false
   const settings = context.sweepSettings(row.provider)
   if (settings.mode.value === 'off') return true
-  const gate = gateOf({ cleanup: row, settings, marginMs: marginMs(provider) }, row, now)
+  const gate = gateOf({ cleanup: row, settings, marginMs: sweepMarginMs(provider, backend, backends) }, row, now)
   return gate.reasons.length === 0 && (!gate.denied || gate.circuitOpenUntil !== null)
 }
 
 export const settleIdle = async (context: EngineContext, now: number): Promise<'lock' | 'again' | 'done'> => {
   const due = await context.store.read((session) => readDueGates(session, now, batch))
-  const idle = due.filter((row) => isIdle(context, row, now))
+  const backends = due.length === 0 ? [] : await context.store.read((session) => listBackends(session, null))
+  const idle = due.filter((row) => isIdle(context, row, backends, now))
   if (idle.length > 0)
     await context.store.write((tx) =>
       deferCleanups(

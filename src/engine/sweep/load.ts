@@ -4,53 +4,57 @@ import type { LimitPolicy } from '../../model/sweep/limits.ts'
 import type { SweepPolicy } from '../../model/sweep/evidence.ts'
 import type { HoldFacts } from '../../model/removal/blocks.ts'
 import type { Provider } from '../../providers/contract.ts'
-import { findBackend, type BackendRow } from '../../store/backends.ts'
+import { listBackends, type BackendRow } from '../../store/backends.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'
 import { activeHolds } from '../../store/holds.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
-import type { EngineContext } from '../context.ts'
+import { type EngineContext, providerOf } from '../context.ts'
 import { readOwnIdentity } from '../identity/own-identity.ts'
+import { accountBackends, type Placed, timingOf, withLongestTiming } from '../backends/timing.ts'
 
 export interface SweepWork {
   cleanup: CleanupRow
   backend: BackendRow
+  /** With the longest timing of the backends in `sharing`. */
   provider: Provider & Required<Pick<Provider, 'list'>>
+  /** The project's backends in this account, including this one. */
+  sharing: string[]
   config: Record<string, unknown>
   settings: SweepSettings
   limits: LimitPolicy
   marginMs: number
 }
 
-const canList = (provider: Provider | undefined): provider is SweepWork['provider'] => provider?.list !== undefined
+const canList = (provider: Provider): provider is SweepWork['provider'] => provider.list !== undefined
 
-/** A provider learns a backend's timing when it parses its settings, which a new process may not have done yet. */
-const marginOf = (provider: Provider, config: SweepWork['config']): number => {
-  try {
-    provider.parseConfig(config)
-  } catch {
-    // The sweep's first call reports invalid settings.
-  }
-  return marginMs(provider)
-}
-
-/** Undefined if this process cannot list the backend's provider. */
-export const sweepWork = (context: EngineContext, cleanup: CleanupRow, backend: BackendRow): SweepWork | undefined => {
-  const provider = context.providers.get(backend.provider)
-  if (!canList(provider)) return undefined
-  const config = JSON.parse(backend.config) as SweepWork['config']
+/**
+ * Undefined if this process cannot list the backend's provider.
+ * @param backends at least those of its project
+ */
+export const sweepWork = (
+  context: EngineContext,
+  cleanup: CleanupRow,
+  backend: BackendRow,
+  backends: readonly Placed[],
+): SweepWork | undefined => {
+  const loaded = context.providers.get(backend.provider)
+  const sharing = accountBackends(backend, backends)
+  const provider = loaded && withLongestTiming(loaded, sharing)
+  if (!provider || !canList(provider)) return undefined
   return {
     cleanup,
     backend,
     provider,
-    config,
+    config: JSON.parse(backend.config) as SweepWork['config'],
+    sharing: sharing.map(({ name }) => name),
     settings: context.sweepSettings(backend.provider),
     limits: orphanLimits(context),
-    marginMs: marginOf(provider, config),
+    marginMs: marginMs(provider),
   }
 }
 
 /** For read-only uses: the work of a first sweep, whether or not the backend is enrolled. */
-export const unenrolledWork = (context: EngineContext, backend: BackendRow): SweepWork | undefined =>
+export const unenrolledWork = async (context: EngineContext, backend: BackendRow): Promise<SweepWork | undefined> =>
   sweepWork(
     context,
     {
@@ -72,15 +76,17 @@ export const unenrolledWork = (context: EngineContext, backend: BackendRow): Swe
       lock_until: null,
     },
     backend,
+    await context.store.read((session) => listBackends(session, backend.project)),
   )
 
 /** Undefined if the backend no longer exists, or this process cannot list its provider. */
 export const loadSweep = async (context: EngineContext, id: string): Promise<SweepWork | undefined> => {
-  const { cleanup, backend } = await context.store.read(async (session) => {
+  const { cleanup, backends } = await context.store.read(async (session) => {
     const row = await session.db.selectFrom('cleanups').selectAll().where('id', '=', id).executeTakeFirst()
-    return { cleanup: row, backend: row ? await findBackend(session, row.project, row.backend) : undefined }
+    return { cleanup: row, backends: row ? await listBackends(session, row.project) : [] }
   })
-  return cleanup && backend ? sweepWork(context, cleanup, backend) : undefined
+  const backend = backends.find(({ name }) => name === cleanup?.backend)
+  return cleanup && backend ? sweepWork(context, cleanup, backend, backends) : undefined
 }
 
 export const backstopPolicyOf = (provider: Provider): Pick<SweepPolicy, 'backstop'> =>
@@ -94,6 +100,7 @@ export const policyOf = async (context: EngineContext, work: SweepWork, scope: s
     holds: await activeHolds(session, now),
     own: await readOwnIdentity(session, context.installation.installation_id, work.provider.writesMac === true),
   }))
+  const defaults = timingOf(providerOf(context, work.backend.provider), null)
   return {
     installation: context.installation.installation_id,
     project: work.backend.project,
@@ -108,6 +115,8 @@ export const policyOf = async (context: EngineContext, work: SweepWork, scope: s
     ...backstopPolicyOf(work.provider),
     marginMs: work.marginMs,
     attemptMs: work.provider.createDeadlineSeconds * 1000,
+    backends: work.sharing,
+    defaults: { marginMs: marginMs(defaults), attemptMs: defaults.createDeadlineSeconds * 1000 },
     holds: holds.map((row): HoldFacts => ({ id: row.id, targetType: row.target_type, targetId: row.target_id })),
     own,
   }

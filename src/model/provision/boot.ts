@@ -1,8 +1,6 @@
 /** Whether a created box is ready, still booting, or to be replaced. */
 import { formatDuration } from '../../lib/duration.ts'
 
-export const defaultBootDeadlineSeconds = 600
-
 /** Why a create that the service accepted did not lead to a usable box. */
 export interface BootFailure {
   /** The service's own reason, with a next step where one is known. */

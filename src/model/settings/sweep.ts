@@ -123,12 +123,6 @@ const defaultReportEveryMs = 86_400_000
 export const marginMs = ({ marginSeconds = 600, visibilitySeconds = 0 }: { marginSeconds?: number; visibilitySeconds?: number }): number =>
   Math.max(marginSeconds, 2 * visibilitySeconds) * 1000
 
-/** Warns if the provider already uses a longer margin than the one that was just set. */
-export const marginWarnings = (wanted: unknown, { marginSeconds = 0 }: { marginSeconds?: number }): string[] =>
-  typeof wanted === 'number' && wanted < marginSeconds
-    ? [`sweeps still use a marginSeconds of ${marginSeconds}. Lower it on every backend of this provider, and restart the coordinator`]
-    : []
-
 /**
  * `off`, global or per provider, overrides everything. Next comes the provider's DELETE, then the global mode. Overridden variables are
  * validated too, so that an error does not stay hidden.

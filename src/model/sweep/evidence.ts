@@ -30,6 +30,8 @@ export interface AttemptEvidence {
   id: string
   number: number
   token: string
+  /** Unknown once its record is compacted. */
+  backend?: string
   scope: string
   location: string
   outcome: 'open' | 'bound' | 'absent' | 'abandoned'
@@ -109,6 +111,10 @@ export interface SweepPolicy {
   marginMs: number
   /** How long an attempt may take. After twice this time, it is stuck. */
   attemptMs: number
+  /** The backends whose timing those two cover. */
+  backends: readonly string[]
+  /** The provider's own timing, which is the least for an attempt of a backend that has left the account. */
+  defaults: Pick<SweepPolicy, 'marginMs' | 'attemptMs'>
   /** Missing if the provider's machines have none. `afterTtlMs`: how long after its lease's TTL it fires. */
   backstop?: { afterTtlMs: number; onlyStops: boolean }
   /** The active holds. */

@@ -307,6 +307,13 @@ const classifyCandidate = (one: Case): Verdict => {
   return { kind: 'orphan', reason, ...text, facts, until: null, proofs }
 }
 
+/** The timing of a backend that has left the account is unknown, so its attempts get at least the provider's. */
+const policyFor = ({ attempts }: RefEvidence, policy: SweepPolicy): SweepPolicy => {
+  if (attempts.every(({ backend }) => backend === undefined || policy.backends.includes(backend))) return policy
+  const { marginMs, attemptMs } = policy.defaults
+  return { ...policy, marginMs: Math.max(policy.marginMs, marginMs), attemptMs: Math.max(policy.attemptMs, attemptMs) }
+}
+
 /**
  * Only `orphan` can lead to a removal, and only after the quarantine, a plan and a fresh read.
  * @param evidence null if the ref cannot be looked up
@@ -327,7 +334,7 @@ export const classifyGroup = (
     ledger: known.ledger as LedgerEvidence,
     inventory,
     clock,
-    policy,
+    policy: policyFor(known, policy),
     listed: shown(group, clock),
   }
   if (known.instance && isActive(known.instance)) {

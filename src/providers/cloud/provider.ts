@@ -2,11 +2,10 @@
 import { errorText } from '../../lib/redact.ts'
 import { ConfigError, type Provider, type Rated, type Timing } from '../contract.ts'
 import { isFailure, rated, removalFailure, unauthenticated } from './errors.ts'
-import { slowestTiming } from './timing.ts'
 
 export interface Backends<Settings, Client> {
-  /** Updated in place as backends are met. */
-  timing: Required<Timing>
+  /** The defaults, and how to get a backend's own timing. */
+  timing: Required<Timing> & Pick<Provider, 'timingOf'>
   /** @throws ConfigError */
   configOf: (given: unknown) => Settings
   clientOf: (given: unknown) => Client
@@ -18,20 +17,19 @@ export const cloudBackends = <Settings extends Required<Timing>, Client>(
   parse: (given: unknown) => Settings,
   connect: (config: Settings) => Client,
 ): Backends<Settings, Client> => {
-  const { timing, include } = slowestTiming(defaults)
   const backends = new Map<string, { config: Settings; client: Client }>()
   const backendOf = (given: unknown): { config: Settings; client: Client } => {
     const key = JSON.stringify(given ?? {})
     let backend = backends.get(key)
     if (!backend) {
       const config = parse(given)
-      include(config)
       backend = { config, client: connect(config) }
       backends.set(key, backend)
     }
     return backend
   }
-  return { timing, configOf: (given) => backendOf(given).config, clientOf: (given) => backendOf(given).client }
+  const configOf = (given: unknown): Settings => backendOf(given).config
+  return { timing: { ...defaults, timingOf: configOf }, configOf, clientOf: (given) => backendOf(given).client }
 }
 
 const denied = (error: unknown): { denied?: string } => (isFailure(error, 'denied') ? { denied: error.action } : {})

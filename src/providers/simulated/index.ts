@@ -40,14 +40,7 @@ const callDeadlineSeconds = 30
 
 export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: SimulatedProviderOptions): Provider => {
   const opener = createOpener(now)
-  // One provider serves all its backends, so it reports the delays of the slowest one that it has seen.
-  const slowest = { visibilitySeconds: 0, createDeadlineSeconds: 0 }
-  const configOf = (given: unknown): SimulatedConfig => {
-    const config = parseSimulatedConfig(given, dataFolder)
-    slowest.visibilitySeconds = Math.max(slowest.visibilitySeconds, config.visibilitySeconds)
-    slowest.createDeadlineSeconds = Math.max(slowest.createDeadlineSeconds, config.createDeadlineSeconds)
-    return config
-  }
+  const configOf = (given: unknown): SimulatedConfig => parseSimulatedConfig(given, dataFolder)
   /** @throws when the account can't be opened */
   const open = (given: Record<string, unknown>): { config: SimulatedConfig; client: Client; scope: ScopeId } => {
     const config = configOf(given)
@@ -65,16 +58,9 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
     backstop: 'destroys',
     writesMac: true,
     writesLabels: true,
-    get visibilitySeconds() {
-      return slowest.visibilitySeconds
-    },
-    get createDeadlineSeconds() {
-      return slowest.createDeadlineSeconds || 60
-    },
-    parseConfig(given) {
-      configOf(given)
-      return { ...storedSimulatedConfig(given, dataFolder) }
-    },
+    visibilitySeconds: 0,
+    createDeadlineSeconds: 60,
+    parseConfig: (given) => ({ ...storedSimulatedConfig(given, dataFolder) }),
 
     async scope(given) {
       try {

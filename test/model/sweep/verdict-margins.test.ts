@@ -74,6 +74,15 @@ describe('margins', () => {
       expect(reason({ known: ownerGone({ ledger: ledger({ issuedAt: at, ownerClosedAt: T - hour }) }) })).toBe('orphan.owner-gone')
   })
 
+  it.each([
+    ['trial', 'orphan.owner-ended'],
+    ['removed', 'settling.changed'],
+  ])("only an attempt of a backend that has left the account waits for the provider's longer margin: %s", (backend, expected) => {
+    const at = T - margin - 1
+    const known = evidence({ instance: ended({ changedAt: at, terminatedAt: at }), attempts: [attempt({ backend })] })
+    expect(reason({ known, policy: { ...policy, backends: ['trial'], defaults: { marginMs: 2 * margin, attemptMs: 0 } } })).toBe(expected)
+  })
+
   it('a contradiction waits for the margin too, to avoid a false report', () => {
     expect(reason({ listed: [double({ fixedAttemptToken: null, createdAt: T - 1000 })] })).toBe('settling.changed')
   })

@@ -1,6 +1,5 @@
 /** What Leasehold says after someone changes an instance, a permission or the account. */
 import { expect, it, onTestFinished } from 'vitest'
-import { updateBackend } from '../../../src/engine/admin/backends/update.ts'
 import { readReviewQueue } from '../../../src/engine/admin/health/review-queue.ts'
 import { addHold, closeRemoval } from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
@@ -34,15 +33,6 @@ const start = async (settings = {}) => {
 }
 
 withAws('after a change at EC2', () => {
-  it('only a lower margin is said to need a restart', async () => {
-    const { context } = await start({ marginSeconds: 600 })
-    const warningsOf = async (marginSeconds) => String((await updateBackend(context, root, 'ec2', { config: { marginSeconds } })).warnings)
-    expect(await warningsOf(5)).toContain('still use a marginSeconds of 600')
-    expect(await warningsOf(900)).not.toContain('marginSeconds')
-    const direct = await updateBackend({ ...context, direct: true }, root, 'ec2', { config: { marginSeconds: 5 } })
-    expect(String(direct.warnings)).not.toContain('marginSeconds')
-  })
-
   it('explain says first that a held instance is gone, before and after the check of its lease', async () => {
     const { w, context, lease, explain, check, InstanceIds } = await start({ visibilitySeconds: 300 })
     await addHold(context, root, { targetType: 'lease', targetID: lease.id, reason: 'wanted' })

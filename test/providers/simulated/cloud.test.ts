@@ -264,14 +264,6 @@ describe('the configuration', () => {
     expect(await ask('south')).toMatchObject({ kind: 'created', resource: { location: 'south' } })
     expect(await ask('moon')).toMatchObject({ kind: 'rejected', code: 'location_unknown' })
   })
-
-  it('reports the delays of the slowest backend that it has seen', () => {
-    expect([account.provider.visibilitySeconds, account.provider.createDeadlineSeconds]).toEqual([0, 60])
-    account.provider.parseConfig({ visibilitySeconds: 20, createDeadlineSeconds: 5 })
-    expect([account.provider.visibilitySeconds, account.provider.createDeadlineSeconds]).toEqual([20, 5])
-    account.provider.parseConfig({})
-    expect([account.provider.visibilitySeconds, account.provider.createDeadlineSeconds]).toEqual([20, 60])
-  })
 })
 
 describe('a simulated machine', () => {

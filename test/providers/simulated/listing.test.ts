@@ -121,7 +121,6 @@ describe('a listing', () => {
     expect((await late.provider.read(resource, late.config, context())).kind).toBe('present')
     late.advance(10)
     expect((await late.list()).resources).toHaveLength(4)
-    expect(late.provider.visibilitySeconds).toBe(10)
     late.dispose()
   })
 

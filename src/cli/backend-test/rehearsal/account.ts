@@ -10,6 +10,7 @@ import { isCloud, loadProviders, type ProviderOptions } from '../../../providers
 import { listBackends } from '../../../store/backends.ts'
 import { usageError } from '../../support/errors.ts'
 import { poll, TestFailure, type Patience } from '../wait.ts'
+import { withTiming } from '../../../engine/backends/timing.ts'
 import type { LocalBackend } from './backend.ts'
 import type { Rehearsal } from './folder.ts'
 
@@ -31,9 +32,10 @@ export const openAccount = async (
   backend: Pick<LocalBackend, 'provider' | 'config' | 'scope'>,
   options: ProviderOptions,
 ): Promise<Account> => {
-  const [provider] = await loadProviders(options, ({ name }) => name === backend.provider)
-  if (!provider) throw usageError(missingProvider(backend.provider))
-  const config = provider.parseConfig(backend.config)
+  const [loaded] = await loadProviders(options, ({ name }) => name === backend.provider)
+  if (!loaded) throw usageError(missingProvider(backend.provider))
+  const config = loaded.parseConfig(backend.config)
+  const provider = withTiming(loaded, config)
   const place = isCloud(provider.name) ? 'cloud' : 'local'
   return {
     provider,

@@ -12,7 +12,7 @@ import { missingMemberPolicies } from '../../../model/removal/missing-member.ts'
 import { masked } from '../../../model/settings/shown.ts'
 import { checkSetup } from '../../../model/provision/setup.ts'
 import type { BackendView } from '../../../model/wire/index.ts'
-import type { CompleteContext, Config, Provider } from '../../../providers/contract.ts'
+import type { CompleteContext, Config } from '../../../providers/contract.ts'
 import {
   findBackend,
   insertBackend,
@@ -35,6 +35,7 @@ import { event, type Target } from '../../record.ts'
 import { requireKnown, requireActiveProject } from '../../reports/validate-filters.ts'
 import { configActor, pricingWarnings } from '../access/limit-gaps.ts'
 import { checkName } from '../access/projects.ts'
+import { type UntimedProvider, timingOf } from '../../backends/timing.ts'
 import { readOldAccount, whyNotLeaving, type OldAccount } from './open-work.ts'
 
 export const backendView = (row: BackendRow): BackendView => ({
@@ -63,19 +64,19 @@ export interface BackendInput {
   isDefault?: boolean
 }
 
-export const providerNamed = (context: EngineContext, name: string): Provider => {
+export const providerNamed = (context: EngineContext, name: string): UntimedProvider => {
   const provider = context.providers.get(name)
   if (!provider)
     throw new LeaseholdError('bad_request', `provider: unknown provider "${name}"; available: ${[...context.providers.keys()].join(', ')}`)
   return provider
 }
 
-/** Validates a configuration and fills in its defaults. `onMissingMember` is stored only when it or the provider's default is set, because older versions reject the key. */
-export const storedConfig = async (
-  provider: Provider,
-  config: Config,
-  options: Pick<CompleteContext, 'onlyLocal' | 'warn'> = {},
-): Promise<Config> => {
+/**
+ * Validates the settings that every backend has, such as prices. `onMissingMember` is stored only when it or the provider's default is set,
+ * because older versions reject the key.
+ * @throws LeaseholdError bad_request
+ */
+export const engineConfig = (provider: UntimedProvider, config: Config): Config => {
   const onMissingMember = config['onMissingMember'] ?? provider.onMissingMember
   if (onMissingMember != null && !missingMemberPolicies.some((policy) => policy === onMissingMember))
     throw new LeaseholdError('bad_request', `config: onMissingMember must be continue or stop, not ${JSON.stringify(onMissingMember)}`)
@@ -89,19 +90,28 @@ export const storedConfig = async (
     )
   const table = parsePriceTable(config)
   const setup = checkSetup(config['setup'], provider)
+  return {
+    ...table,
+    ...(scratchLabel == null ? {} : { scratchLabel }),
+    ...(setup === null ? {} : { setup }),
+    ...(onMissingMember == null ? {} : { onMissingMember }),
+  }
+}
+
+/** Validates a configuration and fills in its defaults, for which the provider may contact its account. */
+export const storedConfig = async (
+  provider: UntimedProvider,
+  config: Config,
+  options: Pick<CompleteContext, 'onlyLocal' | 'warn'> = {},
+): Promise<Config> => {
+  const common = engineConfig(provider, config)
   try {
     const parsed = provider.parseConfig(config)
-    const signal = AbortSignal.timeout(provider.callDeadlineSeconds * 1000)
+    const signal = AbortSignal.timeout(timingOf(provider, parsed).callDeadlineSeconds * 1000)
     const completed = await provider.completeConfig?.(parsed, { ...options, given: config, signal }).catch((error: unknown) => {
       throw provider.isEngine ? new LeaseholdError('backend_unavailable', errorText(error)) : error
     })
-    return {
-      ...(completed ?? parsed),
-      ...table,
-      ...(scratchLabel == null ? {} : { scratchLabel }),
-      ...(setup === null ? {} : { setup }),
-      ...(onMissingMember == null ? {} : { onMissingMember }),
-    }
+    return { ...(completed ?? parsed), ...common }
   } catch (error) {
     if (error instanceof LeaseholdError && error.code === 'backend_unavailable') throw error
     throw new LeaseholdError('bad_request', `config: ${errorText(error)}`)

@@ -19,6 +19,7 @@ import { providerOf, type EngineContext } from '../../context.ts'
 import { findAttempt } from '../../provision/find.ts'
 import { loadProvision } from '../../provision/load.ts'
 import { policyOf, unenrolledWork } from '../../sweep/load.ts'
+import { withTiming } from '../../backends/timing.ts'
 
 const listingMs = 50_000
 /** The inventory sanity check concerns a whole account, and no verdict depends on it. */
@@ -26,7 +27,7 @@ const expectation = { expected: 0, seen: 0, explained: 0, hadTags: 0, unreadable
 
 const checkSweep = async (context: EngineContext, backend: BackendRow, ref: string, box: ResourceIdentity): Promise<BackendCheck> => {
   if (context.direct) return { result: 'skipped', detail: 'direct mode has no sweeps, so what a crash leaves stays until a cleanup' }
-  const work = unenrolledWork(context, backend)
+  const work = await unenrolledWork(context, backend)
   if (!work) return { result: 'skipped', detail: 'the provider cannot list its resources, so no sweep finds an orphan' }
   const { provider, config } = work
   const { seen, coverage, incomplete, failure } = await listAll(
@@ -81,7 +82,7 @@ export const checkBackendBox = async (
   const box = work?.attempt && identityOf(work.attempt)
   if (lease.state !== 'active' || !work?.attempt || !box)
     throw new LeaseholdError('lease_not_ready', `lease ${lease.id} is ${lease.state}; only an active lease's box can be checked`)
-  const provider = providerOf(context, backend.provider)
+  const provider = withTiming(providerOf(context, backend.provider), work.config)
   const finding = findAttempt(context, provider, { ...work, attempt: work.attempt }, signal)
   const [found, sweep, timer] = await Promise.all([
     finding.catch((error: unknown) => ({ kind: 'unclear', why: errorText(error) }) as const),

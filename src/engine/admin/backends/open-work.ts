@@ -6,7 +6,7 @@ import { openBoxText, type OpenBox } from '../../../model/leaving.ts'
 import { holdAmong } from '../../../model/removal/blocks.ts'
 import { memberText } from '../../../model/removal/identity.ts'
 import { lateSurfaceMs } from '../../../model/sweep/index.ts'
-import type { Config, Provider } from '../../../providers/contract.ts'
+import type { Config } from '../../../providers/contract.ts'
 import { attemptsOf, usedLocations } from '../../../store/attempts.ts'
 import type { BackendRow } from '../../../store/backends.ts'
 import { rowsIn } from '../../../store/bulk.ts'
@@ -20,6 +20,7 @@ import { listAll } from '../../backends/list-all.ts'
 import { missingProvider, isSkipped, type EngineContext } from '../../context.ts'
 import { manualSteps } from '../../remove/remaining.ts'
 import { ownSince } from '../health/problems.ts'
+import type { UntimedProvider } from '../../backends/timing.ts'
 
 const listingMs = 20_000
 const mostNamed = 10
@@ -29,7 +30,7 @@ export type OldAccount = { state: 'reached'; obstacles: string[] } | ({ state: '
 const attemptsIn = ({ db }: Session, { project, name, scope }: BackendRow) =>
   db.selectFrom('attempts').where('project', '=', project).where('backend', '=', name).where('scope', '=', scope)
 
-const listedObstacles = async (context: EngineContext, backend: BackendRow, provider: Provider): Promise<string[]> => {
+const listedObstacles = async (context: EngineContext, backend: BackendRow, provider: UntimedProvider): Promise<string[]> => {
   const { store, installation } = context
   const { project, name } = backend
   const config = JSON.parse(backend.config) as Config

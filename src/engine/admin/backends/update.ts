@@ -3,9 +3,8 @@ import { counted } from '../../../lib/counted.ts'
 import { errorText } from '../../../lib/redact.ts'
 import { acceptsNewScope, moveBackendCommand, removeBackendCommand } from '../../../model/account.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { marginWarnings } from '../../../model/settings/sweep.ts'
 import type { BackendView } from '../../../model/wire/index.ts'
-import type { Config, Provider } from '../../../providers/contract.ts'
+import type { Config } from '../../../providers/contract.ts'
 import { findBackend, listBackends, setBackendScope, updateBackend as update, type BackendRow } from '../../../store/backends.ts'
 import { rememberScope } from '../../../store/scopes.ts'
 import { priceAgain } from '../../../store/costs.ts'
@@ -21,6 +20,7 @@ import { refuseBackend } from '../../reports/validate-filters.ts'
 import { ensureScope } from '../../provision/choose-backend.ts'
 import { event } from '../../record.ts'
 import { configActor, declaredWarnings, pricingWarnings } from '../access/limit-gaps.ts'
+import type { UntimedProvider } from '../../backends/timing.ts'
 import { backendTarget, backendView, providerNamed, storedConfig, tagWarningsOf, lockBackend, reportLeft } from './backends.ts'
 import { readOldAccount, whyNotLeaving, type OldAccount } from './open-work.ts'
 
@@ -33,7 +33,7 @@ export interface BackendChange {
 }
 
 /** One warning for each region that `config` drops while an attempt or a removal in it is unfinished. */
-const droppedRegionWarnings = async ({ db }: Session, provider: Provider, before: BackendRow, config: Config): Promise<string[]> => {
+const droppedRegionWarnings = async ({ db }: Session, provider: UntimedProvider, before: BackendRow, config: Config): Promise<string[]> => {
   const kept = provider.locationsOf?.(config) ?? []
   const dropped = (provider.locationsOf?.(JSON.parse(before.config) as Config) ?? []).filter((region) => !kept.includes(region))
   const warnings: string[] = []
@@ -127,7 +127,6 @@ export const updateBackend = async (
       event(tx, 'backend.updated', { settings: settings.join(', ') }, { project, actor: actor.name, targets: [backendTarget(before)] }),
     ])
     warnings.push(...(await droppedRegionWarnings(tx, provider, before, config)), ...tagWarningsOf(config))
-    if (!context.direct) warnings.push(...marginWarnings(change.config?.['marginSeconds'], provider))
     if (actor !== configActor)
       warnings.push(...(await pricingWarnings(tx, context, project, name)), ...declaredWarnings(context, 'backend', project, name))
     return { ...backendView((await findBackend(tx, project, name)) as BackendRow), ...(warnings.length > 0 ? { warnings } : {}) }

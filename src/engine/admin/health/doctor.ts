@@ -9,7 +9,7 @@ import { stuckAfter } from '../../../model/removal/retry.ts'
 import { comparePlaces, type Place } from '../../../model/installation/place.ts'
 import { circuitText } from '../../../model/sweep/index.ts'
 import type { DoctorCheck, NotificationTroubleView, TroubleView } from '../../../model/wire/index.ts'
-import type { Provider, Config, ScopeOutcome } from '../../../providers/contract.ts'
+import type { Config, ScopeOutcome } from '../../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../../store/backends.ts'
 import { readInstallation } from '../../../store/installation.ts'
 import { readLocation } from '../../../store/location.ts'
@@ -18,6 +18,7 @@ import type { Session } from '../../../store/store.ts'
 import { requireOperator, type Actor } from '../../actor.ts'
 import { scopeOf } from '../../backends/account.ts'
 import { type EngineContext, isSkipped } from '../../context.ts'
+import type { UntimedProvider } from '../../backends/timing.ts'
 import { countTroubles, openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
 import { checkDatabase } from './doctor-database.ts'
 import { checkReplicas } from './doctor-replicas.ts'
@@ -48,7 +49,7 @@ const checkFolder = async (folder: string): Promise<DoctorCheck> => {
 }
 
 /** A provider that cannot list resources cannot find those whose record was lost. */
-const cannotListWarning = (provider: Provider): DoctorCheck[] =>
+const cannotListWarning = (provider: UntimedProvider): DoctorCheck[] =>
   provider.list === undefined
     ? [
         {

@@ -8,6 +8,7 @@ import type { FoundResource, Provider, ResourceIdentity } from '../../../provide
 import { reportAccount, type BackendKey } from '../../backends/account.ts'
 import type { EngineContext } from '../../context.ts'
 import { consistencyWindowEnd } from '../../backends/consistency-window.ts'
+import { withTiming } from '../../backends/timing.ts'
 
 export interface ResourceCheck {
   cloudStatus: AuditRow['cloudStatus']
@@ -106,8 +107,9 @@ const check = async (context: EngineContext, provider: Provider, subject: Subjec
 
 /** @param signal aborts the check, whose result is then `error` */
 export const checkResource = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<ResourceCheck> => {
-  const provider = context.providers.get(subject.provider)
-  if (!provider) return failed(`this coordinator has no provider "${subject.provider}"`)
+  const loaded = context.providers.get(subject.provider)
+  if (!loaded) return failed(`this coordinator has no provider "${subject.provider}"`)
+  const provider = withTiming(loaded, subject.config)
   if (signal.aborted) return failed('not checked: the audit timed out')
   try {
     return await withDeadline(

@@ -97,7 +97,7 @@ export const resolvePlan = async (session: Session, actor: Actor, key: string): 
 export const makePlans = async (context: EngineContext, actor: Actor, input: SweepInput, signal: AbortSignal): Promise<PlanView[]> => {
   requireOperator(actor)
   const made = await eachBounded(await backendsFor(context, actor, input), atOnce, async (backend) => {
-    const work = workFor(context, backend)
+    const work = await workFor(context, backend)
     const askedAt = await context.store.now()
     const { eligible, report } = await dryRun(context, work, signal)
     if (eligible === null)

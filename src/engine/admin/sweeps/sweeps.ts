@@ -130,14 +130,14 @@ export const sweepNow = async (
 }
 
 /** @throws LeaseholdError sweep_disabled */
-export const workFor = (context: EngineContext, backend: BackendRow): SweepWork => {
-  const work = unenrolledWork(context, backend)
+export const workFor = async (context: EngineContext, backend: BackendRow): Promise<SweepWork> => {
+  const work = await unenrolledWork(context, backend)
   if (!work) throw new LeaseholdError('sweep_disabled', obstacleOf(context, backend) ?? `backend "${backend.name}" cannot be listed`)
   return work
 }
 
 const dryRunOne = async (context: EngineContext, backend: BackendRow, signal: AbortSignal): Promise<SweepView> => {
-  const work = workFor(context, backend)
+  const work = await workFor(context, backend)
   const { report, orphans } = await dryRun(context, work, signal)
   const now = await context.store.now()
   const status = await context.store.read((session) =>
