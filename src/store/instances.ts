@@ -1,13 +1,14 @@
 /** Instances: the records of boxes and hosts. A row outlives its resource, until it is compacted. */
 import type { MachineSpec } from '../model/provision/machine.ts'
 import { sql, type Selectable } from 'kysely'
-import { rowsIn } from './bulk.ts'
+import { rowsIn, updateEach } from './bulk.ts'
 import { instanceCondition, type ReportConditions } from './report-conditions.ts'
 import type { InstanceId, Ref } from '../model/ids.ts'
 import type { Services } from '../model/provision/services.ts'
 import type { InstanceState } from '../model/wire/index.ts'
 import type { InstancesTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
+import { closeOwners } from './ledger.ts'
 
 export type InstanceRow = Selectable<InstancesTable>
 
@@ -77,3 +78,19 @@ export const unleasedByName = async ({ db }: Session, name: string, project: str
 }
 
 export const servicesOf = ({ services }: Pick<InstanceRow, 'services'>): Services => JSON.parse(services ?? '{}') as Services
+
+const endColumns = [
+  ['id', 'text'],
+  ['state', 'text'],
+  ['changed_at', 'bigint'],
+  ['terminated_at', 'bigint'],
+  ['due_at', 'bigint'],
+] as const
+
+/** Also closes their refs in the ledger, after which a sweep may find their resources orphaned. */
+export const terminateInstances = async (tx: Tx, instances: readonly Pick<InstanceRow, 'id' | 'ref'>[]): Promise<void> => {
+  const rows = instances.map(({ id }) => [id, 'terminated', tx.now, tx.now, null])
+  const refs = instances.map(({ ref }) => ref)
+  await updateEach(tx, 'instances', endColumns, rows)
+  await closeOwners(tx, refs)
+}

@@ -1,6 +1,6 @@
 /** Leases. Ended ones remain as evidence. */
 import { sql, type Selectable } from 'kysely'
-import { rowsIn } from './bulk.ts'
+import { among, rowsIn } from './bulk.ts'
 import { leaseCondition, type ReportConditions } from './report-conditions.ts'
 import type { LeaseId } from '../model/ids.ts'
 import type { LeaseState } from '../model/wire/index.ts'
@@ -161,4 +161,15 @@ export const cancelCreateRequest = async (tx: Tx, row: Pick<CreateRequestRow, 'p
     .values({ ...row, state: 'canceled', request_hash: null, created_at: tx.now })
     .onConflict((conflict) => conflict.column('request_key').doUpdateSet({ state: 'canceled' }))
     .execute()
+}
+
+/** A lease that has ended keeps its state. @returns how many have failed */
+export const failLiveLeases = async (tx: Tx, ids: readonly string[], { code, error }: { code: string; error: string }): Promise<number> => {
+  const result = await tx.db
+    .updateTable('leases')
+    .set({ state: 'failed', failure_code: code, failure_error: error, ended_at: tx.now, updated_at: tx.now, due_at: null })
+    .where(sql<boolean>`id in ${among(tx, ids)}`)
+    .where('state', 'in', ['provisioning', 'active'])
+    .executeTakeFirst()
+  return Number(result.numUpdatedRows)
 }

@@ -3,7 +3,6 @@
  * reports this, in every sweep mode: without sweeps, a removal, a create or a read is the first to notice.
  */
 import { counted } from '../../lib/counted.ts'
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { moveBackendCommand, otherAccount, removeBackendCommand } from '../../model/account.ts'
 import type { ScopeOutcome, Config } from '../../providers/contract.ts'
@@ -14,6 +13,7 @@ import { throttled, WaitsForBudget } from '../budget/deferral.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 import { type EngineContext, isSkipped } from '../context.ts'
 import { type UntimedProvider, timingOf } from './timing.ts'
+import { callProvider, unknownOutcome } from './call.ts'
 
 export interface BackendKey {
   project: string
@@ -95,12 +95,17 @@ export const scopeOf = (
   config: Record<string, unknown>,
   options: { isNewBackend?: true; isFresh?: true } = {},
 ): Promise<ScopeOutcome> =>
-  withDeadline(
+  callProvider(
+    timingOf(provider, config),
     `reading the account through ${provider.name}`,
-    timingOf(provider, config).callDeadlineSeconds * 1000,
-    new AbortController().signal,
-    (signal) => provider.scope(config, { ...options, signal }),
-  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error), ...(error instanceof WaitsForBudget && { rate: throttled }) }))
+    { ifThrottled: 'fail', failed: unreadScope },
+    (call) => provider.scope(config, { ...options, ...call }),
+  )
+
+const unreadScope = (why: string, error: unknown): ScopeOutcome => ({
+  ...unknownOutcome(why),
+  ...(error instanceof WaitsForBudget && { rate: throttled }),
+})
 
 /** An `unreadable` account may only have an outage. */
 export interface LostAccount {

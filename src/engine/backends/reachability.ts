@@ -3,13 +3,12 @@
  * that reach it, because a not-found in one account proves nothing about another.
  */
 import { steadyNow } from '../../lib/clock.ts'
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { otherAccount } from '../../model/account.ts'
 import { reportAccount, type BackendKey } from './account.ts'
-import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import type { CallContext, Provider, ScopeOutcome } from '../../providers/contract.ts'
+import { callProvider, unknownOutcome } from './call.ts'
 
 const rememberMs = 60_000
 /** The retry delay for an unreachable row, and how long a mismatched account is cached. */
@@ -74,15 +73,12 @@ export const createReach = (
       if (access.backendMissing !== true) await report(access, remembered.scope, scope)
       return elsewhere(remembered, scope)
     }
-    const answer: ScopeOutcome = await withDeadline(
+    const answer: ScopeOutcome = await callProvider(
+      provider,
       `reading the account of ${provider.name}`,
-      provider.callDeadlineSeconds * 1000,
-      signal,
-      (inner) => provider.scope(config, { ...contextOf(inner), ...(as === 'fresh' && { isFresh: true }) }),
-    ).catch((error: unknown) => {
-      rethrowIfDeferred(error)
-      return { kind: 'unknown', error: errorText(error) } as const
-    })
+      { signal, ifThrottled: 'defer', failed: unknownOutcome },
+      (call) => provider.scope(config, { ...contextOf(call.signal), ...(as === 'fresh' && { isFresh: true }) }),
+    )
     if (answer.kind === 'unknown')
       return { why: `could not read the account: ${answer.error}`, reached: null, ...(answer.missing ? { missing: answer.missing } : {}) }
     // Cache a mismatch only briefly, so that restored credentials are noticed soon.

@@ -1,5 +1,4 @@
 /** Moves the backstop of a box that outlives its lease or belongs to a fleet. No other file calls a provider's `rearm`. */
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import { stopForPossibleCopy, type Stop } from '../../model/installation/stop.ts'
@@ -13,6 +12,7 @@ import { readObstacles, stopsAmong } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { isLockValid, type RowLock } from '../pipeline/index.ts'
+import { callProvider } from './call.ts'
 
 /** How long after its lease's TTL a box ends itself, so that the coordinator's removal comes first. */
 export const backstopSeconds = (provider: Pick<Provider, 'backstopSeconds'>): number => provider.backstopSeconds ?? 300
@@ -78,16 +78,21 @@ const tryRearm = async (context: EngineContext, backstop: Backstop, lifetimeSeco
   let moving: Promise<UpdateOutcome> | undefined
   let answered = false
   try {
-    const outcome = await withDeadline(`re-arming ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (signal) => {
-      const context = {
-        signal,
-        stands: () => !signal.aborted && isValid(),
-        order,
-        onlyIfArmed: backstop.table === 'removals',
-        outranks: backstop.outranks,
-      }
-      return (moving = move(identity, lifetimeSeconds, config, context).finally(() => (answered = true)))
-    })
+    const outcome = await callProvider(
+      provider,
+      `re-arming ${identity.nativeId}`,
+      { signal: lock.signal, ifThrottled: 'throw' },
+      ({ signal }) => {
+        const context = {
+          signal,
+          stands: () => !signal.aborted && isValid(),
+          order,
+          onlyIfArmed: backstop.table === 'removals',
+          outranks: backstop.outranks,
+        }
+        return (moving = move(identity, lifetimeSeconds, config, context).finally(() => (answered = true)))
+      },
+    )
     if (outcome?.rate?.throttled === true) return 'failed'
     return 'moved'
   } catch (error) {

@@ -1,7 +1,5 @@
 /** One look at a machine: reads its group, asks the keep rule, and postpones its backstop if the answer says so. */
-import { withDeadline } from '../../lib/deadline.ts'
 import { iso } from '../../lib/iso-time.ts'
-import { errorText } from '../../lib/redact.ts'
 import { absenceCountsFrom } from '../../model/provision/absence.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import {
@@ -25,12 +23,11 @@ import { isLive } from '../../model/lease/index.ts'
 import { hasStopped, isUnderReview } from '../../model/removal/backstop.ts'
 import { isSameMember, identityKey } from '../../model/removal/identity.ts'
 import { signOn } from '../../model/removal/kept.ts'
-import type { CallContext, FoundResource } from '../../providers/contract.ts'
+import type { FoundResource } from '../../providers/contract.ts'
 import { isNewerThanBackup, recordMembers, updateAttempt } from '../../store/attempts.ts'
 import { calledMembers } from '../../store/audit.ts'
 import { requestSweepOf } from '../../store/cleanups.ts'
 import type { Tx } from '../../store/store.ts'
-import { rethrowIfDeferred, undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { readMachine } from '../leases/check-machine.ts'
 import { rearm } from '../backends/rearm.ts'
@@ -40,6 +37,7 @@ import { backstopDestroys, holdBackstopSeconds, recordedDeadline } from '../keep
 import { recordMachineGone, endMachine } from '../keeping/machine-gone.ts'
 import { readKeeping, readPartly, type Keeping } from '../keeping/read.ts'
 import type { Watched } from '../groups/watched.ts'
+import { callProvider, noOutcome } from '../backends/call.ts'
 import { recordKept } from './kept.ts'
 import { backstopOf, restoreBackstop, type Look } from './restore.ts'
 
@@ -63,9 +61,6 @@ export const byDeadline = (machines: readonly Watched[]): Watched[] => {
   return machines.toSorted((a, b) => deadlineOf(a) - deadlineOf(b))
 }
 
-const call = <T>({ provider, signal }: Look, what: string, send: (context: CallContext) => Promise<T>): Promise<T> =>
-  withDeadline(what, provider.callDeadlineSeconds * 1000, signal, (inner) => send({ signal: inner }))
-
 const targetOf = ({ attempt, instance }: Watched): Target => ({
   type: 'instance',
   id: attempt.instance_id,
@@ -77,22 +72,20 @@ const targetOf = ({ attempt, instance }: Watched): Target => ({
  * is removed while the flag is still off, that lifts nothing.
  */
 const labelSaved = async (look: Look, { members }: Keeping, signs: readonly Sign[]): Promise<void> => {
-  const { context, provider, attempt, config } = look
+  const { context, provider, attempt, config, signal } = look
   for (const { resource, labels, tags } of members) {
     if (signOn(signs, resource)?.code !== 'saved' || hasSavedLabel(labels) || tags.attempt !== attempt.token) continue
     await context.store.write((tx) => recordMembers(tx, attempt.id, [resource], { cascade: true, isSaved: true }))
-    try {
-      await call(look, `labelling ${resource.nativeId}`, async (inner) => provider.addLabels?.(resource, savedLabel, config, inner))
-    } catch (error) {
-      rethrowIfDeferred(error)
-      context.log.warn({ member: resource.nativeId, error: errorText(error) }, 'could not label a saved resource')
-    }
+    const warn = (error: string): void => context.log.warn({ member: resource.nativeId, error }, 'could not label a saved resource')
+    await callProvider(provider, `labelling ${resource.nativeId}`, { signal, ifThrottled: 'defer', failed: warn }, async (call) =>
+      provider.addLabels?.(resource, savedLabel, config, call),
+    )
   }
 }
 
 /** @returns whether the machine now shows a postponed deadline, or has no backstop to postpone */
 const postpone = async (look: Look, before: FoundResource | undefined): Promise<'moved' | 'failed' | 'impossible'> => {
-  const { context, provider, machine, config, lease, now } = look
+  const { context, provider, machine, config, lease, now, signal } = look
   const seconds = lease && isLive(lease.state) && !look.removal ? holdBackstopSeconds(provider) : retainSeconds
   const wanted = now + seconds * 1000
   if (provider.rearm === undefined) return 'impossible'
@@ -100,9 +93,9 @@ const postpone = async (look: Look, before: FoundResource | undefined): Promise<
   const moved = await rearm(context, { ...backstopOf(look), outranks: true }, seconds)
   if (moved !== 'moved') return 'failed'
   if (before?.backstopAt === undefined) return 'moved'
-  const read = await call(look, `reading ${machine.nativeId}`, (inner) =>
-    provider.read(machine, config, { ...inner, skipsDependents: true }),
-  ).catch(undefinedUnlessDeferred)
+  const read = await callProvider(provider, `reading ${machine.nativeId}`, { signal, ifThrottled: 'defer', failed: noOutcome }, (call) =>
+    provider.read(machine, config, { ...call, skipsDependents: true }),
+  )
   const after = read?.kind === 'present' ? read.found.backstopAt : undefined
   return hasMoved({ before: before.backstopAt, after, wanted }) ? 'moved' : 'failed'
 }

@@ -17,11 +17,5 @@ export const rethrowIfDeferred = (error: unknown): void => {
   if (error instanceof WaitsForBudget) throw error
 }
 
-/** For `catch`: a failed call has no result, and a call that waits for the budget is rethrown. */
-export const undefinedUnlessDeferred = (error: unknown): undefined => {
-  rethrowIfDeferred(error)
-  return undefined
-}
-
 /** The rate report of a call that the budget deferred. */
 export const throttled: RateReport = { throttled: true, retryAfterMs: null, limit: null, remaining: null, resetMs: null }

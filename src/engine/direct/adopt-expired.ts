@@ -8,9 +8,9 @@ import { blockedBy } from '../../model/removal/blocks.ts'
 import { named } from '../../model/removal/identity.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
+import { callProvider } from '../backends/call.ts'
 import { adoptDirect, adoptionEvidence } from './adopt.ts'
 import type { ListedBox, Listing } from './backends.ts'
-import { callProvider } from './box.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
 
 export interface Unclaimed {
@@ -37,7 +37,9 @@ export const groupOf = (
 export const leftBehind = async ({ leaseID, box, listing: { provider, config } }: Unclaimed): Promise<string[]> => {
   const problems: string[] = []
   for (const { resource, labels } of box.others.filter(({ fixedAttemptToken }) => fixedAttemptToken === null)) {
-    const read = await callProvider(provider, `reading ${resource.nativeId}`, (call) => provider.read(resource, config, call))
+    const read = await callProvider(provider, `reading ${resource.nativeId}`, { ifThrottled: 'throw' }, (call) =>
+      provider.read(resource, config, call),
+    )
     if (read.kind === 'absent' || hasSavedLabel(labels) || (read.kind === 'present' && read.found.existence !== 'exists')) continue
     const how = provider.manualRemoval?.(resource, config) ?? 'delete it at the provider'
     problems.push(

@@ -24,8 +24,9 @@ import { normalise } from '../leases/request.ts'
 import type { Place } from '../provision/placeholder.ts'
 import { bind } from '../provision/bound.ts'
 import { loadProvision } from '../provision/load.ts'
+import { callProvider } from '../backends/call.ts'
 import { ensureBackend, listDirect, type Listing } from './backends.ts'
-import { callProvider, readBox } from './box.ts'
+import { readBox } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, type LeaseRecord } from './record.ts'
 
@@ -63,7 +64,9 @@ const requireNoMachine = async (
   location: string,
 ): Promise<void> => {
   const attempt = { location, attemptToken, known: [] }
-  const answer = await callProvider(provider, 'looking up the machine', (call) => provider.find(ref, config, call, attempt))
+  const answer = await callProvider(provider, 'looking up the machine', { ifThrottled: 'throw' }, (call) =>
+    provider.find(ref, config, call, attempt),
+  )
   if (answer.kind === 'incomplete') throw refusal(leaseID, `its ${provider.ownerKind} could not be looked up: ${answer.why}`)
   const machine = answer.found.find(({ resource }) => resource.kind === provider.ownerKind)
   if (machine) throw refusal(leaseID, `its ${provider.ownerKind} ${machine.resource.nativeId} exists, but is not listed as a direct box`)
@@ -98,7 +101,7 @@ const fromProvider = async (
   const isRemains = kind !== provider.ownerKind
   if (isRemains && box.head.fixedAttemptToken === null)
     throw refusal(leaseID, `its ${provider.ownerKind} no longer exists, and only tags link ${kind} ${cloudID} to it; delete that manually`)
-  const read = await callProvider(provider, `reading ${cloudID}`, (call) => provider.read(resource, config, call))
+  const read = await callProvider(provider, `reading ${cloudID}`, { ifThrottled: 'throw' }, (call) => provider.read(resource, config, call))
   if (read.kind !== 'present' || !read.found.labels) throw refusal(leaseID, `${cloudID} was listed but cannot be read now`)
   const { labels } = read.found
   const lease = { leaseID, provider: provider.name }

@@ -1,5 +1,4 @@
 /** The provider calls that direct mode makes on a box: reading it, and updating its labels. */
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
 import { absenceCountsFrom, notVisibleYetText } from '../../model/provision/absence.ts'
@@ -12,20 +11,17 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { classifyLookUp } from '../../model/provision/index.ts'
 import { whyOtherIdentity } from '../../model/removal/ownership.ts'
 import { tagProblemOf } from '../../model/removal/tags.ts'
-import type { CallContext, FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../providers/contract.ts'
+import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerOf } from '../context.ts'
 import { hasLost } from '../leases/stopped.ts'
 import { withTiming } from '../backends/timing.ts'
+import { callProvider, unknownOutcome } from '../backends/call.ts'
 import type { DirectRuntime } from './runtime.ts'
 import type { LeaseRecord } from './record.ts'
 import { creatorOf, withSignature } from '../keeping/ownership.ts'
 import { consistencyWindowEnd } from '../backends/consistency-window.ts'
-
-/** One call, within the provider's deadline. */
-export const callProvider = <T>(provider: Provider, what: string, call: (context: CallContext) => Promise<T>): Promise<T> =>
-  withDeadline(what, provider.callDeadlineSeconds * 1000, new AbortController().signal, (signal) => call({ signal }))
 
 const present = async (
   { context }: DirectRuntime,
@@ -41,7 +37,9 @@ const present = async (
 
 const lookUp = async (runtime: DirectRuntime, record: LeaseRecord, provider: Provider): Promise<BoxRead> => {
   const { attempt, config } = record
-  const answer = await callProvider(provider, 'looking up the create attempt', (call) => provider.find(attempt.ref, config, call))
+  const answer = await callProvider(provider, 'looking up the create attempt', { ifThrottled: 'throw' }, (call) =>
+    provider.find(attempt.ref, config, call),
+  )
   const verdict = classifyLookUp(answer.found ?? [], attempt.token, attempt.ref, runtime.context.installation.installation_id)
   if (verdict.kind === 'one') return present(runtime, record, verdict.candidate.resource, verdict.candidate)
   if (verdict.kind === 'contradiction') return { kind: 'not_ours', why: verdict.why }
@@ -69,7 +67,7 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord, isForHolder:
   if (identity === null) return lookUp(runtime, record, provider)
   const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
   const until = await consistencyWindowEnd(runtime.context.store, from)
-  const read = await callProvider(provider, `reading ${identity.nativeId}`, (call) =>
+  const read = await callProvider(provider, `reading ${identity.nativeId}`, { ifThrottled: 'throw' }, (call) =>
     provider.read(identity, config, { ...call, skipsDependents: true, readsRemains: true, isForHolder }),
   )
   if (read.kind === 'present') return present(runtime, record, identity, read.found)
@@ -116,8 +114,8 @@ export const updateLabels = async ({ context }: DirectRuntime, record: LeaseReco
   const relabel = provider.relabel?.bind(provider)
   if (identity === null || !relabel) throw labelsNotUpdated(lease.id, 'it has no box with updatable labels')
   const request = { labels: movingLabels(to), nowMs: nowMs ?? (await context.store.now()) }
-  const outcome = await callProvider(provider, `labelling ${identity.nativeId}`, (call) => relabel(identity, request, config, call)).catch(
-    (error: unknown): RelabelOutcome => ({ kind: 'unknown', error: errorText(error) }),
+  const outcome = await callProvider(provider, `labelling ${identity.nativeId}`, { ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
+    relabel(identity, request, config, call),
   )
   if (outcome.kind === 'ended' && (await hasLost(context, record, 'files'))) throw boxEnded(lease.id, outcome.why)
   if (outcome.kind === 'ended') throw boxStopped(lease.id, outcome.why, provider)

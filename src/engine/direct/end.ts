@@ -15,7 +15,7 @@ import { evidenceOf } from '../remove/request.ts'
 import { leaseFacts } from '../facts.ts'
 import { releaseLease } from '../leases/release.ts'
 import { openRemovals } from '../remove/open.ts'
-import { failLease } from '../provision/end.ts'
+import { failWithoutBox } from '../provision/end.ts'
 import { loadProvision } from '../provision/load.ts'
 import { readBox, updateLabels } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
@@ -58,7 +58,7 @@ export const orderExpiry = async (runtime: DirectRuntime, record: LeaseRecord, d
 export const orderRollback = ({ context, actor }: DirectRuntime, { instance, lease, attempt }: LeaseRecord, why: string): Promise<void> =>
   context.store.write(async (tx) => {
     const work = await loadProvision(tx, instance.id, tx.now)
-    if (work) await failLease(tx, work, 'create_interrupted', why)
+    if (work) await failWithoutBox(tx, work, 'create_interrupted', why)
     if (instance.state === 'busy') await openRemovals(tx, [{ instance, lease, attempt, cause: 'create-interrupted', actor: actor.name }])
   })
 

@@ -2,20 +2,19 @@
  * Maintains created fleet boxes. An idle box is checked and its backstop postponed, a newly leased one gets its lease's backstop, and a
  * returned one is wiped.
  */
-import { withDeadline } from '../../lib/deadline.ts'
-import { errorText, redact } from '../../lib/redact.ts'
+import { redact } from '../../lib/redact.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import { idleLifeMs, upkeepMs } from '../../model/fleet/index.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import { watchNow } from '../../store/watch.ts'
-import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { backstopOf, lifetimeMs, reload, type ProvisionWork } from '../provision/load.ts'
 import { backstopSeconds, rearm } from '../backends/rearm.ts'
+import { callProvider } from '../backends/call.ts'
 import { reportOwnershipConflict, resolveOwnershipConflict } from './ownership.ts'
 import { checkPoolBox } from './verify.ts'
 import { reschedule } from '../provision/reschedule.ts'
@@ -71,19 +70,19 @@ const grant = async (
 ): Promise<boolean> => {
   const key = lease?.ssh_key ?? null
   if (key === null) return true
-  try {
-    const outcome = await withDeadline(
-      `authorizing a key on ${identity.nativeId}`,
-      provider.callDeadlineSeconds * 1000,
-      lock.signal,
-      async (signal) => provider.grant?.(identity, key, config, { signal }),
-    )
-    return outcome?.rate?.throttled !== true
-  } catch (error) {
-    rethrowIfDeferred(error)
-    context.log.warn({ box: identity.nativeId, error: errorText(error) }, "could not authorize the holder's SSH key")
+  const failed = (error: string): boolean => {
+    context.log.warn({ box: identity.nativeId, error }, "could not authorize the holder's SSH key")
     return false
   }
+  return callProvider(
+    provider,
+    `authorizing a key on ${identity.nativeId}`,
+    { signal: lock.signal, ifThrottled: 'defer', failed },
+    async (call) => {
+      const outcome = await provider.grant?.(identity, key, config, call)
+      return outcome?.rate?.throttled !== true
+    },
+  )
 }
 
 /** Prepares a box that a lease has just taken: authorizes the holder's key, and moves the backstop to the end of the lease. */

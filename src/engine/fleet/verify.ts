@@ -1,6 +1,5 @@
 /** Reads a fleet box and verifies its identity, tags and signature, as a removal does before its delete call. */
 import { admit } from '../budget/admit.ts'
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { absenceCountsFrom, notVisibleYetText } from '../../model/provision/absence.ts'
 import { whyNotReusable } from '../../model/keeping/reuse.ts'
@@ -13,6 +12,7 @@ import type { EngineContext } from '../context.ts'
 import { keepingOf, readKeeping, type KeepingSubject } from '../keeping/read.ts'
 import type { ProvisionWork } from '../provision/load.ts'
 import { consistencyWindowEnd } from '../backends/consistency-window.ts'
+import { callProvider } from '../backends/call.ts'
 
 export type BoxCheck =
   | { kind: 'ours'; found: FoundResource }
@@ -61,8 +61,8 @@ export const verifyBox = async (
     absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds),
   )
   try {
-    const seen = await withDeadline('reading a fleet box', provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      provider.read(resource, config, { signal: inner, skipsDependents }),
+    const seen = await callProvider(provider, 'reading a fleet box', { signal, ifThrottled: 'throw' }, (call) =>
+      provider.read(resource, config, { ...call, skipsDependents }),
     )
     switch (seen.kind) {
       case 'absent':

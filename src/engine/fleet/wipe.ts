@@ -2,13 +2,12 @@
  * Wipes a box between two holders. The box becomes ready only when a listing shows no leftovers; otherwise it is deleted. A wipe has the
  * safeguards of a removal: a fresh read that verifies ownership, the keep rule, a recorded intent, and a last check of the lock.
  */
-import { withDeadline } from '../../lib/deadline.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
-import { errorText, redact } from '../../lib/redact.ts'
+import { redact } from '../../lib/redact.ts'
 import { idleLifeMs, upkeepMs } from '../../model/fleet/index.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { blockedRecheckMs } from '../../model/removal/retry.ts'
-import type { LeftoverOutcome, Provider, ResourceIdentity, Wipe, WipeOutcome } from '../../providers/contract.ts'
+import type { Provider, ResourceIdentity, Wipe, WipeOutcome } from '../../providers/contract.ts'
 import { appendAudit, type NewAudit } from '../../store/audit.ts'
 import { attemptById, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
@@ -22,6 +21,7 @@ import { isLockValid, type RowLock } from '../pipeline/index.ts'
 import { backstopOf, reload, type ProvisionWork } from '../provision/load.ts'
 import { rearm, type Backstop } from '../backends/rearm.ts'
 import { event, fleetTarget, instanceTarget, leaseTarget, systemActor } from '../record.ts'
+import { callProvider, incompleteOutcome } from '../backends/call.ts'
 import { reportOwnershipConflict, resolveOwnershipConflict } from './ownership.ts'
 import { checkPoolBox, type PoolCheck } from './verify.ts'
 import { reschedule } from '../provision/reschedule.ts'
@@ -82,20 +82,18 @@ const clear = (
   identity: ResourceIdentity,
   lock: RowLock,
 ): Promise<WipeOutcome & { error?: unknown }> =>
-  withDeadline(`wiping ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (signal) =>
-    wipe.clear(identity, work.config, { signal, stands: () => !signal.aborted && isLockValid(lock) }),
-  ).catch((error: unknown) => ({ kind: 'failed', why: errorText(error), error }) as const)
+  callProvider(
+    provider,
+    `wiping ${identity.nativeId}`,
+    { signal: lock.signal, ifThrottled: 'fail', failed: (why, error) => ({ kind: 'failed', why, error }) as const },
+    ({ signal }) => wipe.clear(identity, work.config, { signal, stands: () => !signal.aborted && isLockValid(lock) }),
+  )
 
 const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identity: ResourceIdentity, lock: RowLock): Promise<Verdict> => {
-  const seen = await withDeadline(
-    `listing the remaining contents of ${identity.nativeId}`,
-    provider.callDeadlineSeconds * 1000,
-    lock.signal,
-    (signal) => wipe.leftovers(identity, work.config, { signal }),
-  ).catch((error: unknown): LeftoverOutcome => {
-    rethrowIfDeferred(error)
-    return { kind: 'incomplete', why: errorText(error) }
-  })
+  const what = `listing the remaining contents of ${identity.nativeId}`
+  const seen = await callProvider(provider, what, { signal: lock.signal, ifThrottled: 'defer', failed: incompleteOutcome }, (call) =>
+    wipe.leftovers(identity, work.config, call),
+  )
   if (seen.kind === 'incomplete') return { kind: 'failed', why: `its remaining contents could not be listed: ${seen.why}` }
   if (seen.left.length > 0)
     return { kind: 'failed', why: `left after the wipe: ${seen.left.slice(0, 5).join(', ')}${seen.left.length > 5 ? ', …' : ''}` }

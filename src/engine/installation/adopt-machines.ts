@@ -1,8 +1,6 @@
 /** What adopting a restored database does to machines. The backup may predate a retention, hold or extension, which only the machine shows. */
 import { eachBounded } from '../../lib/bounded.ts'
-import { withDeadline } from '../../lib/deadline.ts'
 import { iso } from '../../lib/iso-time.ts'
-import { errorText } from '../../lib/redact.ts'
 import { isLaterThanRecorded } from '../../model/keeping/backstop.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
@@ -13,6 +11,7 @@ import type { EngineContext } from '../context.ts'
 import { holdAsPossiblyKept } from '../keeping/adoption-hold.ts'
 import { recordedDeadline } from '../keeping/deadline.ts'
 import { loadWatched, type Watched } from '../groups/watched.ts'
+import { callProvider, unknownOutcome } from '../backends/call.ts'
 
 const atOnce = 50
 const readMs = 30_000
@@ -31,9 +30,12 @@ const whyHeld = async (one: Watched, signal: AbortSignal): Promise<string | null
   const { provider, machine, config } = one
   const recorded = recordedDeadline(provider, one)
   if (machine === null || recorded === null || provider.rearm === undefined || provider.hasFixedLabels) return null
-  const read = await withDeadline(`reading ${machine.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
-    provider.read(machine, config, { signal: inner }),
-  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }) as const)
+  const read = await callProvider(
+    provider,
+    `reading ${machine.nativeId}`,
+    { signal, ifThrottled: 'fail', failed: unknownOutcome },
+    (call) => provider.read(machine, config, call),
+  )
   if (read.kind === 'unknown') return `its backstop could not be read: ${read.error}`
   const deadline = read.kind === 'present' ? read.found.backstopAt : undefined
   return deadline !== undefined && isLaterThanRecorded(deadline, recorded)

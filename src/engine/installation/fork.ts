@@ -17,6 +17,7 @@ import { endStops, listStops } from '../../store/stops.ts'
 import { closeUnfinishedRemovals } from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
 import { freshKey } from '../identity/keyring.ts'
+import { failLiveLeases } from '../../store/leases.ts'
 
 const parked = { due_at: null, lock_owner: null, lock_until: null } as const
 
@@ -24,20 +25,14 @@ type Abandoned = Pick<AttemptRow, 'id' | 'instance_id' | 'ref' | 'scope' | 'loca
 
 /** Increments the fences, so that workers on these rows write nothing. */
 const endWork = async (tx: Tx, why: string, by: string): Promise<Abandoned[]> => {
-  await tx.db
+  const live = await tx.db
     .updateTable('leases')
-    .set((set) => ({
-      state: 'failed',
-      failure_code: 'installation_forked',
-      failure_error: why,
-      ended_at: tx.now,
-      updated_at: tx.now,
-      may_exist: 0,
-      lock_fence: set('lock_fence', '+', 1),
-      ...parked,
-    }))
+    .set((set) => ({ may_exist: 0, lock_fence: set('lock_fence', '+', 1), ...parked }))
     .where('state', 'in', ['provisioning', 'active'])
+    .returning('id')
     .execute()
+  const liveIds = live.map(({ id }) => id)
+  await failLiveLeases(tx, liveIds, { code: 'installation_forked', error: why })
   await tx.db
     .updateTable('leases')
     .set((set) => ({ lock_fence: set('lock_fence', '+', 1), ...parked }))

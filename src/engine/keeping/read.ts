@@ -1,5 +1,4 @@
 /** Reads a whole group and its records for the keep rule, outside a removal. */
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { withoutCopies } from '../../model/keeping/launch.ts'
 import type { KeepingFacts } from '../../model/keeping/rule.ts'
@@ -7,12 +6,13 @@ import { scratchLabelOf } from '../../model/keeping/scratch.ts'
 import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { isSameMember, resourceKey, uniqueMembers } from '../../model/removal/identity.ts'
 import type { CallContext, Config, FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { companionsOf, identityOf, keepingRecordOf, recordedMembers, type AttemptRow, recordedKindsOf } from '../../store/attempts.ts'
+import { companionsOf, identityOf, keepingRecordOf, recordedMembers, type AttemptRow, inspectRequestOf } from '../../store/attempts.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { leaseById } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
-import { rethrowIfDeferred, undefinedUnlessDeferred } from '../budget/deferral.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
+import { callProvider, noOutcome } from '../backends/call.ts'
 import { withForeignDisks } from './foreign-disks.ts'
 import { labelsOfOlderAttempts, requestedFrom } from './requested.ts'
 
@@ -94,11 +94,7 @@ const readMembers = async (subject: KeepingSubject, call: CallContext): Promise<
     for (const read of reads) if (read.kind === 'unknown') throw new ReadError(read.error, read.denied)
     return reads.flatMap((read) => (read.kind === 'present' ? [read.found] : []))
   }
-  const group = await provider.inspect(
-    { ref: attempt.ref, location: attempt.location, attemptToken: attempt.token, known, recordedKinds: recordedKindsOf(attempt) },
-    config,
-    call,
-  )
+  const group = await provider.inspect(inspectRequestOf(attempt, known), config, call)
   if (group.kind === 'incomplete') throw new ReadError(group.why, group.denied)
   const isRecorded = ({ resource }: FoundResource): boolean => known.some((one) => isSameMember(one, resource))
   return withoutCopies(group.members, { ownerKind: provider.ownerKind, companions: recordedMembers(attempt), isRecorded })
@@ -120,9 +116,6 @@ const withProtection = async (
   }
 }
 
-const inTime = <T>({ attempt, provider }: KeepingSubject, signal: AbortSignal, read: (call: CallContext) => Promise<T>): Promise<T> =>
-  withDeadline(`reading the group of ${attempt.ref}`, provider.callDeadlineSeconds * 1000, signal, (inner) => read({ signal: inner }))
-
 /** An empty group proves no absence: neither the account nor the consistency window is checked. */
 export const readKeeping = async (
   context: EngineContext,
@@ -130,10 +123,15 @@ export const readKeeping = async (
   signal: AbortSignal,
 ): Promise<Keeping | { error: string; denied?: string | undefined }> => {
   try {
-    const read = await inTime(subject, signal, async (call) => {
-      const members = await readMembers(subject, call)
-      return withProtection(subject, await Promise.all(members.map((found) => withForeignDisks(subject, found, call))), call)
-    })
+    const read = await callProvider(
+      subject.provider,
+      `reading the group of ${subject.attempt.ref}`,
+      { signal, ifThrottled: 'throw' },
+      async (call) => {
+        const members = await readMembers(subject, call)
+        return withProtection(subject, await Promise.all(members.map((found) => withForeignDisks(subject, found, call))), call)
+      },
+    )
     return { ...(await keepingOf(context, subject, read.members)), ...read }
   } catch (error) {
     rethrowIfDeferred(error)
@@ -154,8 +152,9 @@ export const readPartly = async (context: EngineContext, subject: KeepingSubject
     const found = { ...read.found, attachedTo: [], ...(knowsCascade ? {} : { takesAlong: [] }) }
     return (await withProtection(subject, [await withForeignDisks(subject, found, call).catch(() => found)], call)).members
   }
+  const options = { signal, ifThrottled: 'defer', failed: noOutcome } as const
   const reads = await Promise.all(
-    knownOf(subject).map((one) => inTime(subject, signal, (call) => readOne(one, call)).catch(undefinedUnlessDeferred)),
+    knownOf(subject).map((one) => callProvider(provider, `reading ${one.nativeId}`, options, (call) => readOne(one, call))),
   )
   const members = reads.flatMap((read) => read ?? [])
   return { ...(await keepingOf(context, subject, members)), isPartial: true }

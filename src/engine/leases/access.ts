@@ -3,7 +3,6 @@
  * warning on the lease, shown by the next heartbeat or read.
  */
 import { steadyNow } from '../../lib/clock.ts'
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { yieldToBursts } from '../../lib/turns.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
@@ -17,6 +16,7 @@ import { WaitsForBudget } from '../budget/deferral.ts'
 import { isSkipped, providerOf, type EngineContext } from '../context.ts'
 import { remoteAccess } from '../backends/remote-access.ts'
 import { timingOf } from '../backends/timing.ts'
+import { callProvider } from '../backends/call.ts'
 
 /** More frequent heartbeats cause no extra provider calls. */
 const everyMs = 60_000
@@ -46,18 +46,13 @@ const requestAccess = async (
   const backend = await context.store.read((session) => findBackend(session, lease.project, lease.backend))
   if (!refresh || !backend) return undefined
   const config = JSON.parse(backend.config) as Record<string, unknown>
-  try {
-    const answer = await withDeadline(
-      `refreshing access to ${identity.nativeId}`,
-      timingOf(provider, config).callDeadlineSeconds * 1000,
-      new AbortController().signal,
-      (signal) => refresh(identity, config, { signal }, current),
-    )
-    return answer.rate?.throttled === true ? undefined : answer
-  } catch (error) {
-    if (error instanceof WaitsForBudget) return undefined
-    return { warning: `failed to refresh access to the box: ${errorText(error)}`, failed: true }
-  }
+  const failed = (why: string, error: unknown): (RefreshOutcome & { failed: true }) | undefined =>
+    error instanceof WaitsForBudget ? undefined : { warning: `failed to refresh access to the box: ${why}`, failed: true }
+  const what = `refreshing access to ${identity.nativeId}`
+  const answer = await callProvider(timingOf(provider, config), what, { ifThrottled: 'fail', failed }, (call) =>
+    refresh(identity, config, call, current),
+  )
+  return answer?.rate?.throttled === true ? undefined : answer
 }
 
 /** Writes only the warning, and only while the lease is active and has no open removal. */

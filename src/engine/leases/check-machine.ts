@@ -1,19 +1,19 @@
 /** Reads leased and retained machines by id, and fails the leases whose machine is gone or has ended for good. */
 import { admit } from '../budget/admit.ts'
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import { absenceCountsFrom } from '../../model/provision/absence.ts'
 import { confirmAfterMs, decideCheck, type MachineRead } from '../../model/lease/check.ts'
 import { backendPolicy } from '../../model/removal/missing-member.ts'
-import type { CallContext, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf } from '../../store/attempts.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { findInstance, lockInstances } from '../../store/instances.ts'
 import { checkBy } from '../../store/lease-checks.ts'
 import { lockLeases, type LeaseRow } from '../../store/leases.ts'
-import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
+import { WaitsForBudget } from '../budget/deferral.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { withTiming } from '../backends/timing.ts'
+import { callProvider, unknownOutcome } from '../backends/call.ts'
 import { readLeftovers } from './leftovers.ts'
 import { applyEnded, applyLost } from './lost.ts'
 
@@ -31,26 +31,21 @@ export const readMachine = async (
   identity: ResourceIdentity,
   signal: AbortSignal,
 ): Promise<{ read: MachineRead; reason: string | null; endedAt?: number | undefined }> => {
-  const callProvider = <T>(call: (context: CallContext) => Promise<T>): Promise<T> =>
-    withDeadline(`checking ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) => call({ signal: inner }))
-  try {
-    const answer = await callProvider((call) => provider.read(identity, config, { ...call, skipsDependents: true }))
-    // A machine that its provider is reclaiming does not come back.
-    if (answer.kind === 'present' && answer.found.existence === 'going' && answer.found.endReason !== undefined)
-      return { read: 'terminated', reason: redact(answer.found.endReason) }
-    if (answer.kind === 'present' && answer.found.ended !== undefined) return { read: 'ended', reason: redact(answer.found.ended) }
-    if (answer.kind !== 'absent') return { read: answer.kind === 'present' ? 'present' : 'unknown', reason: null }
-    const account = await callProvider((call) => provider.scope(config, call))
-    if (account.kind !== 'known' || account.scope !== identity.scope) return { read: 'unknown', reason: null }
-    const reason = answer.terminated?.reason ?? null
-    return {
-      read: answer.terminated ? 'terminated' : 'not-found',
-      reason: reason === null ? null : redact(reason),
-      endedAt: answer.terminated?.at,
-    }
-  } catch (error) {
-    rethrowIfDeferred(error)
-    return { read: 'unknown', reason: null }
+  const what = `checking ${identity.nativeId}`
+  const options = { signal, ifThrottled: 'defer', failed: unknownOutcome } as const
+  const answer = await callProvider(provider, what, options, (call) => provider.read(identity, config, { ...call, skipsDependents: true }))
+  // A machine that its provider is reclaiming does not come back.
+  if (answer.kind === 'present' && answer.found.existence === 'going' && answer.found.endReason !== undefined)
+    return { read: 'terminated', reason: redact(answer.found.endReason) }
+  if (answer.kind === 'present' && answer.found.ended !== undefined) return { read: 'ended', reason: redact(answer.found.ended) }
+  if (answer.kind !== 'absent') return { read: answer.kind === 'present' ? 'present' : 'unknown', reason: null }
+  const account = await callProvider(provider, what, options, (call) => provider.scope(config, call))
+  if (account.kind !== 'known' || account.scope !== identity.scope) return { read: 'unknown', reason: null }
+  const reason = answer.terminated?.reason ?? null
+  return {
+    read: answer.terminated ? 'terminated' : 'not-found',
+    reason: reason === null ? null : redact(reason),
+    endedAt: answer.terminated?.at,
   }
 }
 
@@ -70,7 +65,7 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
   const decision = decideCheck(read, { askedAt, countsFrom, notFoundSince: known.not_found_since, visibilitySeconds })
   if (decision === 'unchanged' || (decision === 'present' && known.not_found_since === null)) return
   const stops = decision === 'lost' && backendPolicy(config) === 'stop'
-  const leftovers = stops ? await readLeftovers(checked, { ref, attemptToken: attempt.token, identity }, signal) : null
+  const leftovers = stops ? await readLeftovers(checked, attempt, identity, signal) : null
   const lost = await store.write(async (tx) => {
     const [lease] = await lockLeases(tx, [leaseId])
     const [instance] = await lockInstances(tx, [known.id])

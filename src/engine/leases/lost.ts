@@ -1,19 +1,17 @@
 /** Records that a machine is gone or has ended although Leasehold did not delete it, and fails its lease. */
-import { isLive } from '../../model/lease/index.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { absenceCause } from '../../model/removal/missing-member.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { updateAttempt, type AttemptRow } from '../../store/attempts.ts'
-import { appendEvents } from '../../store/events.ts'
 import { unswept } from '../../store/findings.ts'
-import type { InstanceRow } from '../../store/instances.ts'
-import { closeOwners } from '../../store/ledger.ts'
+import { type InstanceRow, terminateInstances } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { endMachine } from '../keeping/machine-gone.ts'
-import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout, type Target } from '../record.ts'
+import { instanceTarget, leaseTarget, reportFinding, resolveAbout, type Target } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Leftovers } from './leftovers.ts'
+import { failLease } from './fail.ts'
 
 export interface Lost {
   lease: LeaseRow | null
@@ -41,28 +39,10 @@ const leftoversText = ({ left, mode }: LeftoversForSweeps): string => {
   ].join('')
 }
 
-const terminate = async (tx: Tx, { instance, attempt }: Lost): Promise<void> => {
-  await tx.db
-    .updateTable('instances')
-    .set({ state: 'terminated', changed_at: tx.now, terminated_at: tx.now, due_at: null })
-    .where('id', '=', instance.id)
-    .execute()
-  await updateAttempt(tx, attempt.id, { outcome: 'absent', ended_at: tx.now })
-  await closeOwners(tx, [instance.ref])
-}
-
 const targetsOf = ({ lease, instance }: Lost): Target[] => [...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)]
 
-const failLiveLease = async (tx: Tx, lost: Lost, error: string): Promise<void> => {
-  const { lease } = lost
-  if (lease === null || !isLive(lease.state)) return
-  const code = 'resource_missing'
-  await tx.db
-    .updateTable('leases')
-    .set({ state: 'failed', failure_code: code, failure_error: error, ended_at: tx.now, updated_at: tx.now, due_at: null })
-    .where('id', '=', lease.id)
-    .execute()
-  await appendEvents(tx, [event(tx, 'lease.failed', { code, error }, { project: lease.project, targets: targetsOf(lost) })])
+const failAsMissing = async (tx: Tx, lost: Lost, error: string): Promise<void> => {
+  if (lost.lease) await failLease(tx, lost.lease, { code: 'resource_missing', error }, { targets: targetsOf(lost) })
 }
 
 const reportMissing = async (tx: Tx, lost: Lost, message: string, evidence: object = {}): Promise<void> => {
@@ -86,7 +66,7 @@ const reportMissing = async (tx: Tx, lost: Lost, message: string, evidence: obje
 export const applyEnded = async (tx: Tx, ended: Lost): Promise<void> => {
   const { lease, instance, attempt, reason } = ended
   const message = `${attempt.kind} ${attempt.native_id} has ended and cannot run again: ${reason}`
-  await failLiveLease(tx, ended, message)
+  await failAsMissing(tx, ended, message)
   await updateAttempt(tx, attempt.id, { backstop: 'off' })
   await openRemovals(tx, [{ instance, lease, attempt, cause: 'box-ended', vanished: { reason } }])
   await reportMissing(tx, ended, message)
@@ -102,10 +82,13 @@ export const applyLost = async (tx: Tx, lost: Lost, forSweeps: LeftoversForSweep
   const toSweeps = lease?.release_deletes === 0 ? null : forSweeps
   const cause = absenceCause({ providerReason: reason, unanswered: false, ttlFiredAt: null })
   const message = `${attempt.kind} ${attempt.native_id} is gone, and Leasehold did not delete it: ${cause}`
-  await failLiveLease(tx, lost, message)
+  await failAsMissing(tx, lost, message)
   await endMachine(tx, attempt, lost.endedAt ?? tx.now)
   if (toSweeps === null) await openRemovals(tx, [{ instance, lease, attempt, cause: 'vanished', vanished: { reason } }])
-  else await terminate(tx, lost)
+  else {
+    await terminateInstances(tx, [instance])
+    await updateAttempt(tx, attempt.id, { outcome: 'absent', ended_at: tx.now })
+  }
   const left = toSweeps === null || 'unknown' in toSweeps.left ? {} : { left: toSweeps.left.tagged, untagged: toSweeps.left.untagged }
   await reportMissing(tx, lost, toSweeps === null ? message : message + leftoversText(toSweeps), left)
 }

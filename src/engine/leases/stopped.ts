@@ -1,5 +1,4 @@
 /** Starts a stopped box again, or opens its files for reading. Both modes use it. */
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
 import { isExpired } from '../../model/lease/clocks.ts'
@@ -21,6 +20,7 @@ import { leaseFacts } from '../facts.ts'
 import { leaseToken } from '../identity/lease-token.ts'
 import { holdBackstopSeconds, holdTargetOf } from '../keeping/deadline.ts'
 import { withTiming } from '../backends/timing.ts'
+import { callProvider } from '../backends/call.ts'
 import { refreshAccess } from './access.ts'
 import { accessTo, boxOfHolder } from './find.ts'
 
@@ -39,8 +39,7 @@ export const callOnBox = async <T>(
 ): Promise<T | undefined> => {
   const [provider, identity] = [withTiming(providerOf(context, lease.provider), config), identityOf(attempt)]
   if (identity === null || attempt.outcome !== 'bound' || lease.state === 'provisioning' || isSkipped(context, lease)) return undefined
-  const work = (signal: AbortSignal): Promise<T | undefined> => Promise.resolve(call(provider, identity, { signal }))
-  return withDeadline(`reaching ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, new AbortController().signal, work)
+  return callProvider(provider, `reaching ${identity.nativeId}`, { ifThrottled: 'throw' }, async (inner) => call(provider, identity, inner))
 }
 
 /** The id of a hold on the box, or on anything that it belongs to. Null if there is none. */

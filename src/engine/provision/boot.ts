@@ -1,18 +1,17 @@
 /** Polls a created box until it is ready, and replaces one that fails to boot. */
-import { withDeadline } from '../../lib/deadline.ts'
 import { redact } from '../../lib/redact.ts'
 import { classifyBoot, type BootRead } from '../../model/provision/boot.ts'
 import { isLaunchedWith } from '../../model/keeping/launch.ts'
 import { nextPlacement } from '../../model/provision/machine.ts'
 import { classifySetup, readSetup, setupFolder } from '../../model/provision/setup.ts'
 import type { CallContext, FoundResource, OperationOutcome, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
-import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import { identityOf, recordMembers, updateAttempt, type AttemptRow, inspectRequestOf } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
-import { undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { isRemote, remoteAccess } from '../backends/remote-access.ts'
 import { fallbackTiming } from '../../model/provision/timing.ts'
+import { callProvider, noOutcome } from '../backends/call.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
@@ -53,12 +52,13 @@ const cascadesOf = async (
   ask: Ask,
   provider: Provider,
   { config }: ProvisionWork,
-  { ref, location, token }: AttemptRow,
+  attempt: AttemptRow,
   machine: FoundResource,
 ): Promise<ResourceIdentity[] | { why: string }> => {
+  const { token } = attempt
   const kinds = provider.topology?.(config).cascadeKinds ?? []
   if (provider.inspect === undefined || (kinds.length === 0 && !machine.takesAlong?.length)) return []
-  const group = await ask((call) => provider.inspect?.({ ref, location, attemptToken: token, known: [machine.resource] }, config, call))
+  const group = await ask((call) => provider.inspect?.(inspectRequestOf(attempt, [machine.resource]), config, call))
   if (group?.kind !== 'complete') return { why: `its disks and addresses could not be read: ${group?.why ?? 'no answer'}` }
   const isLaunched = (one: FoundResource): boolean =>
     isLaunchedWith(machine, one, [], 'first-sight') || (one.fixedAttemptToken === token && kinds.includes(one.resource.kind))
@@ -69,9 +69,9 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
   const { attempt, config } = work
   const identity = attempt ? identityOf(attempt) : null
   if (!attempt || !identity) return
-  const ask: Ask = (call) =>
-    withDeadline('reading readiness', provider.callDeadlineSeconds * 1000, lock.signal, async (signal) => call({ signal })).catch(
-      undefinedUnlessDeferred,
+  const ask: Ask = (send) =>
+    callProvider(provider, 'reading readiness', { signal: lock.signal, ifThrottled: 'defer', failed: noOutcome }, async (call) =>
+      send(call),
     )
   const ageMs = (await context.store.now()) - (attempt.called_at ?? attempt.opened_at)
   const { operation: handle } = attempt

@@ -1,6 +1,4 @@
 /** Chooses the backend for a new box, and reads its account. */
-import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { machineRefusal, type MachineSpec } from '../../model/provision/machine.ts'
@@ -12,6 +10,7 @@ import { isAdmin, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { refuseBackend, requireActiveProject } from '../reports/validate-filters.ts'
 import { timingOf, type UntimedProvider } from '../backends/timing.ts'
+import { scopeOf } from '../backends/account.ts'
 import type { Place } from './placeholder.ts'
 
 const unavailable = (message: string): never => {
@@ -55,12 +54,7 @@ const pick = (rows: readonly BackendRow[], project: string, wanted: { backend?: 
 export const ensureScope = async (context: EngineContext, backend: BackendRow): Promise<ScopeId> => {
   if (backend.scope !== null) return backend.scope
   const provider = context.providers.get(backend.provider) ?? unavailable(`this coordinator has no provider "${backend.provider}"`)
-  const answer = await withDeadline(
-    `reading the account of backend ${backend.name}`,
-    timingOf(provider, configOf(backend)).callDeadlineSeconds * 1000,
-    new AbortController().signal,
-    (signal) => provider.scope(JSON.parse(backend.config) as Record<string, unknown>, { signal }),
-  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }) as const)
+  const answer = await scopeOf(provider, configOf(backend))
   if (answer.kind === 'unknown') return unavailable(`cannot read the account of backend "${backend.name}": ${answer.error}`)
   await context.store.write(async (tx) => {
     await rememberScope(tx, { name: answer.scope, provider: backend.provider, description: answer.description })

@@ -7,13 +7,13 @@ import type { Provider } from '../../providers/contract.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import { attemptsOf, companionsOf, insertOpenAttempt, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
-import { appendEvents } from '../../store/events.ts'
-import { closeOwners } from '../../store/ledger.ts'
 import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { outOfReachMs } from '../backends/reachability.ts'
 import { recordedDeadline } from '../keeping/deadline.ts'
+import { terminateInstances } from '../../store/instances.ts'
+import { failLease } from '../leases/fail.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { event, leaseTarget, instanceTarget } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -42,35 +42,16 @@ const terminate = async (tx: Tx, work: ProvisionWork): Promise<void> => {
       .execute()
     return markGaveUp(tx, [work.instance.id])
   }
-  await tx.db
-    .updateTable('instances')
-    .set({ ...unlocked(null), state: 'terminated', changed_at: tx.now, terminated_at: tx.now })
-    .where('id', '=', work.instance.id)
-    .execute()
-  await closeOwners(tx, [work.instance.ref])
+  await tx.db.updateTable('instances').set(unlocked(null)).where('id', '=', work.instance.id).execute()
+  await terminateInstances(tx, [work.instance])
 }
 
-/** Fails the lease of an unsuccessful create. An ended lease keeps its state (I9). */
-export const failLease = async (tx: Tx, work: ProvisionWork, code: string, error: string): Promise<void> => {
-  const { lease } = work
+/** Fails the lease of an unsuccessful create. If a release asked to retain the box, its reminder is cleared, because no box exists. */
+export const failWithoutBox = async (tx: Tx, { lease, instance }: ProvisionWork, code: string, error: string): Promise<void> => {
   if (!lease) return
-  if (!isLive(lease.state)) {
-    // A release may have asked to retain the box, but none exists, so clear the reminder.
-    await tx.db
-      .updateTable('leases')
-      .set({ may_exist: 0, due_at: null, retained_at: null, retain_until: null })
-      .where('id', '=', lease.id)
-      .execute()
-    return
-  }
-  await tx.db
-    .updateTable('leases')
-    .set({ state: 'failed', failure_code: code, failure_error: error, may_exist: 0, due_at: null, ended_at: tx.now, updated_at: tx.now })
-    .where('id', '=', lease.id)
-    .execute()
-  await appendEvents(tx, [
-    event(tx, 'lease.failed', { code, error }, { project: lease.project, targets: [leaseTarget(lease), instanceTarget(work.instance)] }),
-  ])
+  const noBox = { may_exist: 0, due_at: null, retained_at: null, retain_until: null }
+  await tx.db.updateTable('leases').set(noBox).where('id', '=', lease.id).execute()
+  await failLease(tx, lease, { code, error }, { targets: [leaseTarget(lease), instanceTarget(instance)] })
 }
 
 /** Ends an unwanted instance whose open attempt was never called, or only throttled. Companions that a throttled call recorded are deleted. */
@@ -90,7 +71,7 @@ export const closeUncalled = async (tx: Tx, lock: RowLock, work: ProvisionWork):
   }
   await terminate(tx, fresh)
   const status = fresh.lease?.progress ? ` (last status: ${fresh.lease.progress})` : ''
-  await failLease(tx, fresh, 'lease_expired', `the lease expired before its box was created${status}`)
+  await failWithoutBox(tx, fresh, 'lease_expired', `the lease expired before its box was created${status}`)
 }
 
 /** The account is unreachable, so the attempt stays open and is looked up later. A lease that has expired fails now. */
@@ -107,7 +88,7 @@ export const applyOutOfReach = async (tx: Tx, lock: RowLock, work: ProvisionWork
   const isUnknown = fresh.attempt?.outcome === 'open' && fresh.attempt.called_at !== null
   if (!isUnknown || fresh.wanted.kind !== 'ended' || fresh.lease === null || !isLive(fresh.lease.state)) return
   const error = `the lease expired before the result of its create could be looked up: ${why}`
-  await failLease(tx, fresh, 'lease_expired', error)
+  await failWithoutBox(tx, fresh, 'lease_expired', error)
   await tx.db.updateTable('leases').set({ may_exist: 1 }).where('id', '=', fresh.lease.id).execute()
 }
 
@@ -116,7 +97,7 @@ export const failCreate = async (tx: Tx, lock: RowLock, work: ProvisionWork, cod
   const fresh = await reload(tx, lock, work)
   if (!fresh) return
   await terminate(tx, fresh)
-  await failLease(tx, fresh, code, error)
+  await failWithoutBox(tx, fresh, code, error)
 }
 
 /** Opens another attempt for the same ref. All earlier ones are absent, so no duplicate can result. */
@@ -153,6 +134,6 @@ export const replaceBox = async (
   await update
     .set({ ...unlocked(null), attempt_id: attempt.id, scope: attempt.scope, location: attempt.location, changed_at: tx.now })
     .execute()
-  await failLease(tx, fresh, code, error)
+  await failWithoutBox(tx, fresh, code, error)
   await openRemovals(tx, [{ instance, lease, attempt, cause: 'create-interrupted' }])
 }

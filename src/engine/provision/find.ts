@@ -1,11 +1,9 @@
 /** Looks up the box of a create attempt without its id, as after a crash. Writes nothing. */
-import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
 import { classifyLookUp, type LookUp } from '../../model/provision/index.ts'
 import type { FindOutcome, FoundResource, Provider } from '../../providers/contract.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
-import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
+import { callProvider, incompleteOutcome } from '../backends/call.ts'
 import type { ProvisionWork } from './load.ts'
 
 type Sought = Pick<ProvisionWork, 'instance' | 'config'> & { attempt: AttemptRow }
@@ -13,16 +11,11 @@ type Sought = Pick<ProvisionWork, 'instance' | 'config'> & { attempt: AttemptRow
 /** `unreadable` names resources that may be the box. It is empty if the lookup itself failed. */
 export type AttemptLookUp = LookUp<FoundResource> | { kind: 'unclear'; why: string; unreadable: readonly string[] }
 
-const callFind = async (provider: Provider, { instance, config, attempt }: Sought, signal: AbortSignal): Promise<FindOutcome> => {
+const callFind = (provider: Provider, { instance, config, attempt }: Sought, signal: AbortSignal): Promise<FindOutcome> => {
   const group = { location: attempt.location, attemptToken: attempt.token, known: [] }
-  try {
-    return await withDeadline('looking up the create attempt', provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      provider.find(instance.ref, config, { signal: inner }, group),
-    )
-  } catch (error) {
-    rethrowIfDeferred(error)
-    return { kind: 'incomplete', why: errorText(error) }
-  }
+  return callProvider(provider, 'looking up the create attempt', { signal, ifThrottled: 'defer', failed: incompleteOutcome }, (call) =>
+    provider.find(instance.ref, config, call, group),
+  )
 }
 
 export const findAttempt = async (

@@ -2,7 +2,6 @@
  * Creates reserved instances. The owner, ledger row and attempt are committed before this pipeline sees them (I1). It calls the provider
  * and records the result. After a crash, it first looks the attempt up by its ref.
  */
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import type { Placement } from '../../model/provision/machine.ts'
 import { mayRepeat, nextStep, type NextStep } from '../../model/provision/index.ts'
@@ -19,6 +18,7 @@ import { isLockValid, type RowLock, type PipelineSpec } from '../pipeline/index.
 import { isRemote } from '../backends/remote-access.ts'
 import { createReach, type Reach, type Unreached } from '../backends/reachability.ts'
 import { withTiming } from '../backends/timing.ts'
+import { callProvider } from '../backends/call.ts'
 import { accountRejection } from './account.ts'
 import { applyOutOfReach, closeUncalled, failCreate, openNextAttempt } from './end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './call.ts'
@@ -53,7 +53,12 @@ const callCreate = async (
   }
   let creating: Promise<CreateOutcome> | undefined
   try {
-    return await withDeadline(`creating ${instance.name}`, deadlineMs, lock.signal, (signal) => (creating = create(signal)))
+    return await callProvider(
+      provider,
+      `creating ${instance.name}`,
+      { signal: lock.signal, deadlineSeconds: deadlineMs / 1000, ifThrottled: 'throw' },
+      ({ signal }) => (creating = create(signal)),
+    )
   } catch (error) {
     // Another create was throttled after this one was admitted, so no request was sent.
     if (error instanceof WaitsForBudget) return { kind: 'rejected', code: 'throttled', message: error.message, rate: throttled }

@@ -1,17 +1,15 @@
 /** Finds what an attempt created besides its machine, which a lookup by ref does not return. The machine may have vanished before it was recorded. */
-import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
 import { uniqueMembers } from '../../model/removal/identity.ts'
 import { backendPolicy } from '../../model/removal/missing-member.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { companionsOf } from '../../store/attempts.ts'
-import { rethrowIfDeferred } from '../budget/deferral.ts'
+import { companionsOf, inspectRequestOf } from '../../store/attempts.ts'
+import { callProvider, incompleteOutcome } from '../backends/call.ts'
 import type { ProvisionWork } from './load.ts'
 
 /** Only a recorded id or the immutable attempt token counts. If the machine shows up in this read, the whole group is left to sweeps. */
 export const leftoversOf = async (
   provider: Provider,
-  { instance, attempt, config }: ProvisionWork,
+  { attempt, config }: ProvisionWork,
   signal: AbortSignal,
 ): Promise<ResourceIdentity[] | { unknown: string }> => {
   const inspect = provider.inspect?.bind(provider)
@@ -19,16 +17,13 @@ export const leftoversOf = async (
   // Companions without a machine are routine only if the create makes them first.
   const leftToSweeps = backendPolicy(config) === 'stop' && known.length === 0 && !provider.topology?.(config).inSteps
   if (inspect === undefined || !attempt || leftToSweeps) return known
-  const group = { ref: instance.ref, location: attempt.location, attemptToken: attempt.token, known }
-  try {
-    const read = await withDeadline('reading the resource group', provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      inspect(group, config, { signal: inner }),
-    )
-    if (read.kind === 'incomplete') return { unknown: read.why }
-    const leftovers = read.members.filter((one) => one.fixedAttemptToken === attempt.token).map((one) => one.resource)
-    return leftovers.some(({ kind }) => kind === provider.ownerKind) ? [] : uniqueMembers([...leftovers, ...known])
-  } catch (error) {
-    rethrowIfDeferred(error)
-    return { unknown: errorText(error) }
-  }
+  const read = await callProvider(
+    provider,
+    'reading the resource group',
+    { signal, ifThrottled: 'defer', failed: incompleteOutcome },
+    (call) => inspect(inspectRequestOf(attempt, known), config, call),
+  )
+  if (read.kind === 'incomplete') return { unknown: read.why }
+  const leftovers = read.members.filter((one) => one.fixedAttemptToken === attempt.token).map((one) => one.resource)
+  return leftovers.some(({ kind }) => kind === provider.ownerKind) ? [] : uniqueMembers([...leftovers, ...known])
 }

@@ -1,6 +1,4 @@
 /** A removal's provider calls, each with a deadline. A provider that throws has answered "unknown". No other file calls `provider.remove`. */
-import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
 import { savedLabel } from '../../model/keeping/explicit-label.ts'
 import type { ReadResult } from '../../model/removal/member-state.ts'
 import type {
@@ -13,11 +11,11 @@ import type {
   ResourceIdentity,
   ReadOutcome,
 } from '../../providers/contract.ts'
-import { recordedKindsOf } from '../../store/attempts.ts'
+import { inspectRequestOf } from '../../store/attempts.ts'
 import { forRemoval } from '../budget/admit.ts'
-import { rethrowIfDeferred } from '../budget/deferral.ts'
 import { withForeignDisks } from '../keeping/foreign-disks.ts'
 import { withSignature } from '../keeping/ownership.ts'
+import { callProvider, unknownOutcome, incompleteOutcome } from '../backends/call.ts'
 import { type Pass, providerOfPass } from './pass.ts'
 
 const call = async <T>(
@@ -28,24 +26,16 @@ const call = async <T>(
   deadlineSeconds?: number,
 ): Promise<T> => {
   const provider = providerOfPass(pass)
-  try {
-    const deadlineMs = (deadlineSeconds ?? provider.callDeadlineSeconds) * 1000
-    return await withDeadline(what, deadlineMs, pass.lock.signal, (signal) => send(provider, forRemoval(signal)))
-  } catch (error) {
-    rethrowIfDeferred(error)
-    return failed(errorText(error))
-  }
+  const options = { signal: pass.lock.signal, deadlineSeconds, ifThrottled: 'defer', failed } as const
+  return callProvider(provider, what, options, ({ signal }) => send(provider, forRemoval(signal)))
 }
-
-const unknown = (error: string): { kind: 'unknown'; error: string } => ({ kind: 'unknown', error })
-const incomplete = (why: string): { kind: 'incomplete'; why: string } => ({ kind: 'incomplete', why })
 
 export const readMember = async (pass: Pass, member: ResourceIdentity): Promise<ReadResult> => {
   const send = async (provider: Provider, context: CallContext): Promise<ReadOutcome> => {
     const answer = await provider.read(member, pass.config, context)
     return answer.kind === 'present' ? { ...answer, found: await withForeignDisks({ ...pass, provider }, answer.found, context) } : answer
   }
-  const read = await call(pass, `reading ${member.nativeId}`, send, unknown)
+  const read = await call(pass, `reading ${member.nativeId}`, send, unknownOutcome)
   return read.kind === 'present' ? { ...read, found: await withSignature(pass, read.found) } : read
 }
 
@@ -56,20 +46,14 @@ export const findByRef = (pass: Pass): Promise<FindOutcome> => {
     pass,
     'looking up the create attempt',
     (provider, context) => provider.find(removal.ref, config, context, request),
-    incomplete,
+    incompleteOutcome,
   )
 }
 
 /** Undefined if the provider cannot inspect groups. */
 export const inspectGroup = (pass: Pass, known: readonly ResourceIdentity[]): Promise<InspectOutcome | undefined> => {
   const { removal, attempt, config } = pass
-  const request = {
-    ref: removal.ref,
-    location: removal.location,
-    attemptToken: attempt.token,
-    known,
-    recordedKinds: recordedKindsOf(attempt),
-  }
+  const request = inspectRequestOf(attempt, known)
   return call(
     pass,
     `inspecting the group of ${removal.ref}`,
@@ -78,7 +62,7 @@ export const inspectGroup = (pass: Pass, known: readonly ResourceIdentity[]): Pr
       if (group?.kind !== 'complete') return group
       return { ...group, members: await Promise.all(group.members.map((found) => withForeignDisks({ ...pass, provider }, found, context))) }
     },
-    incomplete,
+    incompleteOutcome,
   )
 }
 
@@ -111,6 +95,6 @@ export const callRemove = (pass: Pass, member: ResourceIdentity, precondition: P
     pass,
     `removing ${member.nativeId}`,
     (provider, context) => provider.remove(member, pass.config, context, precondition),
-    unknown,
+    unknownOutcome,
     pass.provider?.removeDeadlineSeconds,
   )

@@ -5,9 +5,8 @@ import type { FinishStep, Proof } from '../../model/removal/steps.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { lockIn, updateEach } from '../../store/bulk.ts'
 import { appendEvents } from '../../store/events.ts'
-import { instancesByIds } from '../../store/instances.ts'
+import { instancesByIds, terminateInstances } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
-import { closeOwners } from '../../store/ledger.ts'
 import { closeGivenUp, markGone } from '../../store/removal-writes.ts'
 import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
@@ -64,18 +63,9 @@ const endAttempts = async (tx: Tx, passes: readonly Pass[], attempts: readonly A
   // Between two attempts none is open, but the create continues and ends its instance itself.
   const ofLeftovers = passes.filter(({ removal }) => removal.cause === 'leftover').map(({ removal }) => removal.instance_id)
   for (const { id, state } of await instancesByIds(tx, ofLeftovers)) if (state === 'pending') ended.delete(id)
-  const columns = [
-    ['id', 'text'],
-    ['state', 'text'],
-    ['changed_at', 'bigint'],
-    ['terminated_at', 'bigint'],
-  ] as const
-  await updateEach(
-    tx,
-    'instances',
-    columns,
-    [...ended].map((id) => [id, 'terminated', tx.now, tx.now]),
-  )
+  const owners = new Map(passes.map(({ removal: { instance_id: id, ref } }) => [id, { id, ref }]))
+  const terminated = [...owners.values()].filter(({ id }) => ended.has(id))
+  await terminateInstances(tx, terminated)
   return ended
 }
 
@@ -123,10 +113,6 @@ export const writeFinished = async (tx: Tx, items: readonly Finished[], locks?: 
     await passOnLateMachine(tx, one.pass, locked.get(one.pass), attempt, { members: [one.step.proofs[0].identity], progress: one.progress })
   const ended = await endAttempts(tx, ending, attempts)
   const rows = finished.map(({ pass }) => pass.removal)
-  await closeOwners(
-    tx,
-    rows.filter((row) => ended.has(row.instance_id)).map((row) => row.ref),
-  )
   // If only exhausted removals of an instance remain, sweeps take over.
   await markGaveUp(
     tx,

@@ -1,17 +1,17 @@
 /** Reads what remains of a removal, to tell an operator what to delete manually. The result proves nothing and changes nothing. */
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { remainingOf, stoppedOf } from '../../model/removal/record.ts'
 import type { Seen } from '../../model/removal/stopped.ts'
 import { inOrder } from '../../model/removal/topology.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { identityOf, recordedKindsOf } from '../../store/attempts.ts'
+import { identityOf, inspectRequestOf } from '../../store/attempts.ts'
 import type { EngineContext } from '../context.ts'
 import { withTiming } from '../backends/timing.ts'
+import { callProvider } from '../backends/call.ts'
 import type { RemovalWork } from './load.ts'
 
 /** A user or a row lock waits for the result. */
-const longestMs = 15_000
+const longestSeconds = 15
 
 type Subject = Pick<RemovalWork, 'removal' | 'attempt' | 'config' | 'backendMissing'>
 type Remaining = Omit<Seen, 'at'> & {
@@ -67,14 +67,7 @@ const inspect = async (
   if (account.scope !== removal.scope) return unread(known, `the backend's credentials point to ${account.scope}, not ${removal.scope}`)
   const order = provider.topology?.(config).order ?? [provider.ownerKind]
   if (provider.inspect !== undefined) {
-    const group = {
-      ref: removal.ref,
-      location: removal.location,
-      attemptToken: attempt.token,
-      known,
-      recordedKinds: recordedKindsOf(attempt),
-    }
-    const inspected = await provider.inspect(group, config, { signal })
+    const inspected = await provider.inspect(inspectRequestOf(attempt, known), config, { signal })
     if (inspected.kind === 'complete') return found(inspected.members, order)
     const each = await readEach(provider, subject, known, signal)
     const why = `could not read the resource group: ${errorText(inspected.why)}`
@@ -95,14 +88,11 @@ export const inspectRemaining = async (context: EngineContext, subject: Subject,
   if (!loaded) return unread(known, `this coordinator has no provider "${removal.provider}"`)
   if (backendMissing) return unread(known, `backend ${removal.backend} no longer exists`)
   const provider = withTiming(loaded, subject.config)
-  const ms = Math.min(longestMs, provider.callDeadlineSeconds * 1000)
-  try {
-    return await withDeadline(`reading the remaining resources of ${removal.ref}`, ms, signal, (inner) =>
-      inspect(provider, subject, known, inner),
-    )
-  } catch (error) {
-    return unread(known, errorText(error))
-  }
+  const deadlineSeconds = Math.min(longestSeconds, provider.callDeadlineSeconds)
+  const options = { signal, deadlineSeconds, ifThrottled: 'fail', failed: (why: string) => unread(known, why) } as const
+  return callProvider(provider, `reading the remaining resources of ${removal.ref}`, options, (call) =>
+    inspect(provider, subject, known, call.signal),
+  )
 }
 
 /** The same, in the form that is stored with the removal. */

@@ -8,6 +8,7 @@ import { findingsAbout } from '../../store/findings.ts'
 import { markForReview } from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
 import { event } from '../record.ts'
+import { failLease } from '../leases/fail.ts'
 import { about, endsLease, lockAll, reportOnInstance, type Pass } from './pass.ts'
 
 /**
@@ -37,21 +38,7 @@ export const writeReview = async (tx: Tx, pass: Pass, step: ReviewStep): Promise
   const [{ removal }, lease, { stopped }] = [pass, locked.get(pass), step]
   const error = await withManualRequest(tx, pass, step)
   await markForReview(tx, removal, error, step)
-  if (endsLease(pass, lease)) {
-    await tx.db
-      .updateTable('leases')
-      .set({
-        state: 'failed',
-        failure_code: 'removal_needs_person',
-        failure_error: error,
-        ended_at: tx.now,
-        updated_at: tx.now,
-        due_at: null,
-      })
-      .where('id', '=', lease.id)
-      .execute()
-    await appendEvents(tx, [event(tx, 'lease.failed', { code: 'removal_needs_person', error }, about(pass, lease))])
-  }
+  if (endsLease(pass, lease)) await failLease(tx, lease, { code: 'removal_needs_person', error }, about(pass, lease))
   if (removal.error !== error) await appendEvents(tx, [event(tx, 'removal.needs-person', { error }, about(pass, lease))])
   const code = stopped?.code === 'unexplained-absence' ? 'unexplained-absence' : 'removal-needs-person'
   await reportOnInstance(tx, removal, code, error, {

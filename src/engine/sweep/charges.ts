@@ -1,6 +1,5 @@
 /** Keeps the charges in step with a listing: opens and ends those of orphans, and ends those of machines that vanished under a blocked removal. */
 import { sql } from 'kysely'
-import { withDeadline } from '../../lib/deadline.ts'
 import { monthStart } from '../../model/cost.ts'
 import type { AttemptId, ScopeId } from '../../model/ids.ts'
 import { countsFor } from '../../model/sweep/inventory.ts'
@@ -13,6 +12,7 @@ import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { endMachine, recordMachineGone } from '../keeping/machine-gone.ts'
 import { membersOf } from '../reports/member-snapshot.ts'
+import { callProvider, noOutcome } from '../backends/call.ts'
 import { openFindingsOf } from './findings.ts'
 import type { Inspected } from './inspected.ts'
 import type { SweepWork } from './load.ts'
@@ -107,9 +107,9 @@ export const endVanishedCharges = async (
   for (const attempt of unlisted.slice(0, mostReads)) {
     const identity = identityOf(attempt)
     if (identity === null || !countsFor(inventory, identity.location, identity.kind)) continue
-    const read = await withDeadline('a lookup by id', provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      provider.read(identity, config, { signal: inner }),
-    ).catch(() => null)
+    const read = await callProvider(provider, 'a lookup by id', { signal, ifThrottled: 'fail', failed: noOutcome }, (call) =>
+      provider.read(identity, config, call),
+    )
     if (read?.kind === 'absent') await context.store.write((tx) => recordMachineGone(tx, attempt, identity, read.terminated?.at))
     if (read?.kind === 'replaced' && read.isOriginalGone) await context.store.write((tx) => endMachine(tx, attempt, tx.now))
   }

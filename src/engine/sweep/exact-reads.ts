@@ -1,9 +1,9 @@
 /** Reads by id the resources that the ledger expects but a listing did not show. Only such a read turns "not listed" into "absent". */
-import { withDeadline } from '../../lib/deadline.ts'
 import { readsNeeded } from '../../model/sweep/inventory.ts'
 import type { ExactRead } from '../../model/sweep/missing.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
+import { callProvider, unknownOutcome } from '../backends/call.ts'
 import type { Expected, Unseen } from './expected.ts'
 import type { SweepWork } from './load.ts'
 
@@ -25,14 +25,10 @@ export const identityOf = (unseen: Unseen): ResourceIdentity => ({
 
 export const readExactly = async (work: SweepWork, unseen: Unseen, signal: AbortSignal): Promise<Exclude<ExactRead, null>> => {
   const identity = identityOf(unseen)
-  try {
-    const read = await withDeadline('a lookup by id', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      work.provider.read(identity, work.config, { signal: inner }),
-    )
-    return read.kind
-  } catch {
-    return 'unknown'
-  }
+  const read = await callProvider(work.provider, 'a lookup by id', { signal, ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
+    work.provider.read(identity, work.config, call),
+  )
+  return read.kind
 }
 
 /**

@@ -1,9 +1,9 @@
 /** Checks once per interval whether a denied kind can be listed again. */
-import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { cellKey } from '../../model/sweep/inventory.ts'
 import { cellsOf } from '../../store/cells.ts'
 import type { EngineContext } from '../context.ts'
+import { callProvider } from '../backends/call.ts'
 import type { SweepWork } from './load.ts'
 
 interface Denied {
@@ -52,8 +52,8 @@ export const probeDenied = async (context: EngineContext, work: SweepWork, signa
   )
   if (denied.length === 0) return new Map()
   try {
-    return await withDeadline('rechecking denied permissions', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      mayListNow(work, denied, inner),
+    return await callProvider(work.provider, 'rechecking denied permissions', { signal, ifThrottled: 'throw' }, (call) =>
+      mayListNow(work, denied, call.signal),
     )
   } catch (error) {
     context.log.debug({ backend: work.cleanup.id, error: errorText(error) }, 'could not recheck a denied permission')

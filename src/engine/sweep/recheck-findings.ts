@@ -4,8 +4,7 @@
  * still exists stays reported, but is never deleted on the evidence of an old listing (I5).
  */
 import { sql } from 'kysely'
-import { withDeadline } from '../../lib/deadline.ts'
-import { errorText, redact } from '../../lib/redact.ts'
+import { redact } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Inventory } from '../../model/sweep/inventory.ts'
 import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
@@ -13,8 +12,8 @@ import type { OwnershipTags } from '../../providers/contract.ts'
 import { among } from '../../store/bulk.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
-import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
+import { callProvider, unknownOutcome } from '../backends/call.ts'
 import { couldShow, openFindingsOf } from './findings.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
@@ -83,19 +82,14 @@ const readOne = async (work: SweepWork, scope: string, own: Tags, member: Member
     hidden: true,
     members: [member],
   })
-  try {
-    const read = await withDeadline('a lookup by id', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      work.provider.read(identity, work.config, { signal: inner }),
-    )
-    if (read.kind === 'unknown') return unknown(read.error)
-    if (read.kind !== 'present' || read.found.existence === 'gone') return null
-    const change = tagChange(read.found.tags, own)
-    const why = `${nameOf(member)} is no longer listed as managed, but a lookup by id finds it ${change ?? 'with its own ref'}`
-    return { why, hidden: change === null, members: [member] }
-  } catch (error) {
-    rethrowIfDeferred(error)
-    return unknown(errorText(error))
-  }
+  const read = await callProvider(work.provider, 'a lookup by id', { signal, ifThrottled: 'defer', failed: unknownOutcome }, (call) =>
+    work.provider.read(identity, work.config, call),
+  )
+  if (read.kind === 'unknown') return unknown(read.error)
+  if (read.kind !== 'present' || read.found.existence === 'gone') return null
+  const change = tagChange(read.found.tags, own)
+  const why = `${nameOf(member)} is no longer listed as managed, but a lookup by id finds it ${change ?? 'with its own ref'}`
+  return { why, hidden: change === null, members: [member] }
 }
 
 /** One hidden member makes the listing unreliable for the whole group. */

@@ -6,6 +6,7 @@ import { isVerifiedManaged } from '../../model/sweep/verdict-case.ts'
 import { usedLocations } from '../../store/attempts.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
+import { callProvider, unknownOutcome } from '../backends/call.ts'
 import { explainUnseen } from './exact-reads.ts'
 import { compareWithLedger, type Expected } from './expected.ts'
 import { expectationOf } from './sanity-check.ts'
@@ -36,15 +37,13 @@ export const locationsOf = async (context: EngineContext, work: SweepWork): Prom
 }
 
 const reachedScope = async (work: SweepWork, signal: AbortSignal): Promise<{ scope: string; account: string } | { error: string }> => {
-  try {
-    const answer = await withDeadline('reading the account', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      work.provider.scope(work.config, { signal: inner }),
-    )
-    return answer.kind === 'known' ? { scope: answer.scope, account: answer.description } : { error: answer.error }
-  } catch (error) {
-    rethrowIfDeferred(error)
-    return { error: errorText(error) }
-  }
+  const answer = await callProvider(
+    work.provider,
+    'reading the account',
+    { signal, ifThrottled: 'defer', failed: unknownOutcome },
+    (call) => work.provider.scope(work.config, call),
+  )
+  return answer.kind === 'known' ? { scope: answer.scope, account: answer.description } : { error: answer.error }
 }
 
 const classifyListing = async (

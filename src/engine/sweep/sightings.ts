@@ -1,6 +1,5 @@
 /** Records what a sweep sees of orphans for the keep rule and the backstop's loop: their machine, whether it runs, and saved labels. */
 import { eachBounded } from '../../lib/bounded.ts'
-import { withDeadline } from '../../lib/deadline.ts'
 import type { AttemptId, ScopeId } from '../../model/ids.ts'
 import { keptLookMs, nextLookAt, keepsMachine } from '../../model/keeping/backstop.ts'
 import { hasSavedLabel } from '../../model/keeping/explicit-label.ts'
@@ -14,7 +13,7 @@ import type { ResourceIdentity } from '../../providers/contract.ts'
 import { recordMembers, updateAttempt } from '../../store/attempts.ts'
 import type { Tx } from '../../store/store.ts'
 import { watchWithin, watchUnlessKept } from '../../store/watch.ts'
-import { undefinedUnlessDeferred } from '../budget/deferral.ts'
+import { callProvider, noOutcome } from '../backends/call.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
 
@@ -29,9 +28,9 @@ const isOrphanedMachine = ({ group, verdict }: Classified): boolean =>
 const readPower = async ({ provider, config }: SweepWork, { group }: Classified, signal: AbortSignal): Promise<Power | undefined> => {
   if (group.owner === null) return undefined
   const identity = listedIdentity(group.owner)
-  const read = await withDeadline(`reading ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
-    provider.read(identity, config, { signal: inner }),
-  ).catch(undefinedUnlessDeferred)
+  const read = await callProvider(provider, `reading ${identity.nativeId}`, { signal, ifThrottled: 'defer', failed: noOutcome }, (call) =>
+    provider.read(identity, config, call),
+  )
   return read?.kind === 'present' ? read.found.power : undefined
 }
 

@@ -67,11 +67,12 @@ export const classifyVanished = async (
         ? missing(unseen, absence, reads.get(unseen.instance.id) ?? (await readExactly(work, unseen, signal)), policy)
         : first
     const proved = decision.kind === 'missing'
+    const attempt = proved && (await context.store.read((session) => attemptById(session, unseen.attemptId)))
     classified.push({
       unseen,
       absence,
       proved,
-      left: proved ? await readLeftovers(work, { ...unseen, identity: identityOf(unseen) }, signal) : { tagged: [], untagged: [] },
+      left: attempt ? await readLeftovers(work, attempt, identityOf(unseen), signal) : { tagged: [], untagged: [] },
     })
   }
   return classified

@@ -2,8 +2,7 @@
 import { scopeOf } from '../../../engine/backends/account.ts'
 import { listAll, type Listing } from '../../../engine/backends/list-all.ts'
 import { missingProvider } from '../../../engine/context.ts'
-import { withDeadline } from '../../../lib/deadline.ts'
-import { errorText, redact } from '../../../lib/redact.ts'
+import { redact } from '../../../lib/redact.ts'
 import { machineStateOf, timingOf, type MachineState, type RehearsalTiming } from '../../../model/backend-test/rehearsal.ts'
 import type { Config, Provider, ResourceIdentity, ScopeOutcome } from '../../../providers/contract.ts'
 import { isCloud, loadProviders, type ProviderOptions } from '../../../providers/registry.ts'
@@ -11,6 +10,7 @@ import { listBackends } from '../../../store/backends.ts'
 import { usageError } from '../../support/errors.ts'
 import { poll, TestFailure, type Patience } from '../wait.ts'
 import { withTiming } from '../../../engine/backends/timing.ts'
+import { callProvider, unknownOutcome } from '../../../engine/backends/call.ts'
 import type { LocalBackend } from './backend.ts'
 import type { Rehearsal } from './folder.ts'
 
@@ -53,9 +53,9 @@ export const openAccount = async (
       throw new TestFailure(failure, `cannot read ${backend.scope} with your credentials: ${cause}. Restore access to it in this shell`)
     },
     async stateOf(resource) {
-      const read = await withDeadline('the read', provider.callDeadlineSeconds * 1000, new AbortController().signal, (signal) =>
-        provider.read(resource, config, { signal, skipsDependents: true }),
-      ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }) as const)
+      const read = await callProvider(provider, 'the read', { ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
+        provider.read(resource, config, { ...call, skipsDependents: true }),
+      )
       const { kind, text, obstacles } = machineStateOf(read)
       return { kind, text: redact(text), obstacles: obstacles.map(({ failure, cause }) => ({ failure, cause: redact(cause) })) }
     },

@@ -1,5 +1,4 @@
 /** Runs the read-only parts of crash recovery and of a sweep on one leased box, and reads its timer. */
-import { withDeadline } from '../../../lib/deadline.ts'
 import { errorText, redact } from '../../../lib/redact.ts'
 import { asEnded, judgeLookUp, judgeVerdicts } from '../../../model/backend-test/checks.ts'
 import { reportedTimer } from '../../../model/backend-test/timer.ts'
@@ -20,6 +19,7 @@ import { findAttempt } from '../../provision/find.ts'
 import { loadProvision } from '../../provision/load.ts'
 import { policyOf, unenrolledWork } from '../../sweep/load.ts'
 import { withTiming } from '../../backends/timing.ts'
+import { callProvider, unknownOutcome } from '../../backends/call.ts'
 
 const listingMs = 50_000
 /** The inventory sanity check concerns a whole account, and no verdict depends on it. */
@@ -54,9 +54,9 @@ const checkSweep = async (context: EngineContext, backend: BackendRow, ref: stri
 }
 
 const readTimer = async (provider: Provider, config: Config, box: ResourceIdentity, signal: AbortSignal): Promise<BackendTimer> => {
-  const read = await withDeadline('reading the box', provider.callDeadlineSeconds * 1000, signal, (inner) =>
-    provider.read(box, config, { signal: inner, skipsDependents: true }),
-  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }) as const)
+  const read = await callProvider(provider, 'reading the box', { signal, ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
+    provider.read(box, config, { ...call, skipsDependents: true }),
+  )
   if (read.kind === 'present') return reportedTimer(provider, read.found)
   return { state: 'unreadable', detail: read.kind === 'unknown' ? read.error : `the provider reports the box as ${read.kind}` }
 }

@@ -1,6 +1,5 @@
 /** Manual review of a stopped removal: acknowledge its missing resources, or close it. */
 import { LeaseholdError } from '../../../model/errors.ts'
-import { isLive } from '../../../model/lease/index.ts'
 import { contradictedRemovals, resolveReviews } from '../../remove/findings.ts'
 import { readRemaining } from '../../remove/remaining.ts'
 import { isContradicted } from '../../../model/removal/advice.ts'
@@ -21,8 +20,7 @@ import { attemptById, recordedMachine, type AttemptRow } from '../../../store/at
 import { appendEvents } from '../../../store/events.ts'
 import { restartQuarantine } from '../../../store/findings.ts'
 import { leftByFork, readInstallation } from '../../../store/installation.ts'
-import { lockInstances } from '../../../store/instances.ts'
-import { closeOwners } from '../../../store/ledger.ts'
+import { lockInstances, instancesByIds, terminateInstances } from '../../../store/instances.ts'
 import { lockLeases, type LeaseRow } from '../../../store/leases.ts'
 import { markAcknowledged, markClosed } from '../../../store/removal-writes.ts'
 import { lockRemoval, removalsByIds, type RemovalRow } from '../../../store/removals.ts'
@@ -33,6 +31,7 @@ import type { EngineContext } from '../../context.ts'
 import { event, instanceTarget, leaseTarget, resourceTargets } from '../../record.ts'
 import { loadRemovals } from '../../remove/load.ts'
 import { auditOperator } from '../../operator-audit.ts'
+import { failLease } from '../../leases/fail.ts'
 import { getRemoval, removalNotFound } from './removals.ts'
 import { removalOfStrandedBox } from './stranded-box.ts'
 
@@ -176,13 +175,8 @@ const endInstance = async (tx: Tx, removal: RemovalRow): Promise<void> => {
     .where('outcome', 'not in', ['absent', 'abandoned'])
     .executeTakeFirst()
   if (open) return
-  await tx.db
-    .updateTable('instances')
-    .set({ state: 'terminated', changed_at: tx.now, terminated_at: tx.now, due_at: null })
-    .where('id', '=', removal.instance_id)
-    .where('state', '=', 'terminating')
-    .execute()
-  await closeOwners(tx, [removal.ref])
+  const [instance] = await instancesByIds(tx, [removal.instance_id])
+  if (instance?.state === 'terminating') await terminateInstances(tx, [instance])
 }
 
 /** Reads what the operator must delete manually. Runs before the write, with a short time limit. */
@@ -214,15 +208,7 @@ const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen:
   await endInstance(tx, removal)
   // If a sweep finds the orphan again, its quarantine starts from zero.
   if (isOrphanCause(removal.cause)) await restartQuarantine(tx, removal.attempt_id, removal.scope)
-  if (lease && isLive(lease.state)) {
-    const failure = { code: 'removal_closed', error: reason }
-    await tx.db
-      .updateTable('leases')
-      .set({ state: 'failed', failure_code: failure.code, failure_error: reason, ended_at: tx.now, updated_at: tx.now, due_at: null })
-      .where('id', '=', lease.id)
-      .execute()
-    await appendEvents(tx, [event(tx, 'lease.failed', failure, { project: lease.project, actor: actor.name, targets })])
-  }
+  if (lease) await failLease(tx, lease, { code: 'removal_closed', error: reason }, { actor: actor.name, targets })
   const attempt = await attemptById(tx, removal.attempt_id)
   const payload = { reason, left: remainingText(removal, attempt) }
   await appendEvents(tx, [event(tx, 'removal.closed', payload, { project: removal.project, actor: actor.name, targets })])

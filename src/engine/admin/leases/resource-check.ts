@@ -1,5 +1,5 @@
 /** Reads a lease's resource from its provider: found, missing or unknown. A failed read is never `missing` (I5). */
-import { DeadlineError, withDeadline } from '../../../lib/deadline.ts'
+import { DeadlineError } from '../../../lib/deadline.ts'
 import { errorText } from '../../../lib/redact.ts'
 import { absenceCountsFrom, notVisibleYetText } from '../../../model/provision/absence.ts'
 import type { Ref } from '../../../model/ids.ts'
@@ -9,6 +9,7 @@ import { reportAccount, type BackendKey } from '../../backends/account.ts'
 import type { EngineContext } from '../../context.ts'
 import { consistencyWindowEnd } from '../../backends/consistency-window.ts'
 import { withTiming } from '../../backends/timing.ts'
+import { callProvider } from '../../backends/call.ts'
 
 export interface ResourceCheck {
   cloudStatus: AuditRow['cloudStatus']
@@ -30,7 +31,7 @@ export interface Subject {
   mayExist: boolean
 }
 
-const longestCallMs = 15_000
+const longestCallSeconds = 15
 const failed = (message: string): ResourceCheck => ({ cloudStatus: 'error', cloudState: null, message })
 const missing = (state: string | null, message: string | null): ResourceCheck => ({ cloudStatus: 'missing', cloudState: state, message })
 
@@ -111,14 +112,13 @@ export const checkResource = async (context: EngineContext, subject: Subject, si
   if (!loaded) return failed(`this coordinator has no provider "${subject.provider}"`)
   const provider = withTiming(loaded, subject.config)
   if (signal.aborted) return failed('not checked: the audit timed out')
-  try {
-    return await withDeadline(
-      `reading from ${subject.provider}`,
-      Math.min(longestCallMs, provider.callDeadlineSeconds * 1000),
-      signal,
-      (inner) => check(context, provider, subject, inner),
-    )
-  } catch (error) {
-    return failed(signal.aborted && !(error instanceof DeadlineError) ? 'not fully checked: the audit timed out' : errorText(error))
-  }
+  const deadlineSeconds = Math.min(longestCallSeconds, provider.callDeadlineSeconds)
+  const unchecked = (why: string, error: unknown): ResourceCheck =>
+    failed(signal.aborted && !(error instanceof DeadlineError) ? 'not fully checked: the audit timed out' : why)
+  return callProvider(
+    provider,
+    `reading from ${subject.provider}`,
+    { signal, deadlineSeconds, ifThrottled: 'fail', failed: unchecked },
+    (call) => check(context, provider, subject, call.signal),
+  )
 }
