@@ -1,4 +1,5 @@
 /** The built-in providers, and those of configured packages. Commands read this list without loading any provider. */
+import type { TimerTraits } from '../model/backend-test/timer.ts'
 import type { InstallationId } from '../model/ids.ts'
 import type { MachineSpec } from '../model/provision/machine.ts'
 import type { ProviderDefaults } from '../model/settings/provider.ts'
@@ -16,7 +17,7 @@ export interface ProviderOptions {
   usersImages?: ReadonlySet<string>
 }
 
-export interface ProviderDescriptor extends ProviderDefaults {
+export interface ProviderDescriptor extends ProviderDefaults, TimerTraits {
   /** Its boxes cost money, and take minutes to create and delete. */
   cloud?: true
   /** The cheapest machine that can run a command, for `backend test`. */
@@ -42,14 +43,21 @@ export interface ProviderPackage extends ProviderDescriptor {
 const descriptors: ProviderDescriptor[] = [
   {
     name: 'process',
+    backstopFile: (folder) => `${folder}/deadline`,
     load: async ({ boxesFolder, installation, environment }) =>
       (await import('./process/index.ts')).createProcessProvider({ dataFolder: boxesFolder, installation, environment }),
   },
-  { name: 'docker', load: async (options) => (await import('./docker/index.ts')).createDockerProvider(options) },
+  {
+    name: 'docker',
+    backstopFile: () => '/.leasehold-guard/expiry',
+    load: async (options) => (await import('./docker/index.ts')).createDockerProvider(options),
+  },
   { name: 'simulated', load: async ({ dataFolder }) => (await import('./simulated/index.ts')).createSimulatedProvider({ dataFolder }) },
   {
     name: 'aws',
     cloud: true,
+    guestTimer: ['coordinator', 'direct'],
+    readsMetadata: true,
     smallest: { type: 't3.micro', diskGB: 8 },
     smallestVcpus: 2,
     callsPerSecond: 20,
@@ -59,6 +67,8 @@ const descriptors: ProviderDescriptor[] = [
   {
     name: 'azure',
     cloud: true,
+    guestTimer: ['coordinator', 'direct'],
+    readsMetadata: true,
     smallest: { type: 'Standard_B2ts_v2', diskGB: 30 },
     smallestVcpus: 2,
     callsPerSecond: 20,
@@ -68,6 +78,8 @@ const descriptors: ProviderDescriptor[] = [
   {
     name: 'gcp',
     cloud: true,
+    guestTimer: ['direct'],
+    readsMetadata: true,
     smallest: { type: 'e2-micro', diskGB: 10 },
     smallestVcpus: 2,
     callsPerSecond: 20,
@@ -96,6 +108,7 @@ const descriptors: ProviderDescriptor[] = [
   {
     name: 'kubernetes',
     cloud: true,
+    guestTimer: ['coordinator', 'direct'],
     smallest: { type: '0.1cpu-0.125gb' },
     smallestVcpus: 0.1,
     callsPerSecond: 100,
@@ -127,6 +140,9 @@ export const registerProvider = (exported: unknown): void => {
 }
 
 export const descriptorOf = (provider: string): ProviderDescriptor | undefined => providerRegistry.find(({ name }) => name === provider)
+
+/** A client may lack the package of its coordinator's provider. */
+export const timerTraitsOf = (name: string): TimerTraits => descriptorOf(name) ?? { name }
 
 export const isCloud = (provider: string): boolean => providerRegistry.some(({ name, cloud }) => name === provider && cloud)
 

@@ -7,11 +7,16 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { guardScript } from '../../src/guard/script.ts'
 import { signalSafeRead } from '../../src/lib/shell-read.ts'
 import { currentLabels, guardState, labelLines } from '../../src/model/direct/guard-files.ts'
+import { macOS } from '../../src/providers/aws/mac-user-data.ts'
+import { guestScript, timedGuardScript } from '../../src/providers/cloud/guest-script.ts'
 import * as docker from '../../src/providers/docker/direct-scripts.ts'
 import { labelsText } from '../../src/providers/process/direct.ts'
 import { guardedScript } from '../../src/providers/process/scripts.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { runIn, shells } from './shells.ts'
+
+/** The variants of the guest script begin with the same variables, and each leaves some unused. */
+const sharingVariables = '# shellcheck disable=SC2034'
 
 serviceOr(
   'shellcheck',
@@ -24,6 +29,11 @@ serviceOr(
     ['the first process of a container', docker.guardedScript(guardScript)],
     ['the move of labels in a container', docker.relabelScript],
     ['the wait for the first report', docker.reportedScript],
+    ['the backstop of a cloud machine', sharingVariables + guestScript({ grantTo: null, direct: null })],
+    ['the backstop of a pooled machine', sharingVariables + guestScript({ grantTo: 'leasehold', direct: null })],
+    ['the backstop of a Mac', sharingVariables + guestScript({ grantTo: null, direct: null }, macOS)],
+    ['the guard of a cloud machine', sharingVariables + guestScript({ grantTo: null, direct: { guard: guardScript, provider: 'aws' } })],
+    ['the guard that a timer runs', sharingVariables + timedGuardScript(guardScript, 'gcp')],
   ])('passes %s as POSIX sh', (_what, input) => {
     const { status, stdout } = spawnSync('shellcheck', ['--shell=sh', '-'], { input, encoding: 'utf8' })
     expect({ status, stdout }).toEqual({ status: 0, stdout: '' })

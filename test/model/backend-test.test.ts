@@ -4,6 +4,7 @@ import { failed, ok } from '../../src/model/backend-test/checks.ts'
 import { areLasting, classOfVerdict, isObstacle, trackObstacles } from '../../src/model/backend-test/failures.ts'
 import { costText, judgeBackstop, machineStateOf, timingOf } from '../../src/model/backend-test/rehearsal.ts'
 import { publicReport, summaryOf, testedBy } from '../../src/model/backend-test/results.ts'
+import { timerTraitsOf } from '../../src/providers/registry.ts'
 
 describe('an obstacle', () => {
   /** @param reads by second, the classes that a read shows */
@@ -43,7 +44,7 @@ describe('an obstacle', () => {
 describe('the backstop', () => {
   const present = (found) => machineStateOf({ kind: 'present', found: { existence: 'exists', providerState: 'x', ...found } })
   const stopped = present({ power: 'stopped' })
-  const judge = (provider, last) => judgeBackstop({ provider, machine: 'm', beforeDue: present({}), last })
+  const judge = (provider, last) => judgeBackstop({ provider: timerTraitsOf(provider), machine: 'm', beforeDue: present({}), last })
 
   it.for([
     ['aws', 'stopped', stopped, 'backstop'],

@@ -10,6 +10,7 @@ import { judgeTimer, timerFiles, timerFix, timerInFiles, timerName, type LeaseMo
 import type { AccessAnswer, BackendCheck, BackendChecks, BackendTimer, ProjectView } from '../../model/wire/index.ts'
 import { messageOf } from '../support/errors.ts'
 import { segment } from '../support/http.ts'
+import { timerTraitsOf } from '../../providers/registry.ts'
 import { notRun, type TestRun, type Work } from './run.ts'
 import { poll, TestFailure, waitFor } from './wait.ts'
 
@@ -49,7 +50,8 @@ interface TimerWait {
 /** Reads the timer in the box if it runs there, and otherwise at the provider, until its state is final or the time is up. */
 const awaitTimer = async (run: TestRun, handle: LeaseHandle, reported: BackendTimer, wait: TimerWait): Promise<BackendTimer> => {
   const { isFinal, signal } = wait
-  const { id, provider } = handle.lease
+  const { id } = handle.lease
+  const provider = timerTraitsOf(handle.lease.provider)
   const patience = run.place === 'cloud' ? { limitMs: wait.cloudMs, pollMs: 2000, signal } : { limitMs: localMs, pollMs: 200, signal }
   run.announce(`the ${timerName(modeOf(handle))} to show its deadline`, patience.limitMs)
   const { access } = await handle.holder.client.get<AccessAnswer>(`${leasePath(id)}/access`, { signal })
@@ -100,7 +102,7 @@ const checkMove = async (
   const hasMoved = ({ state, detail }: BackendTimer): boolean => state === 'armed' && detail !== before.detail
   const after = await awaitTimer(run, handle, engine.timer, { isFinal: hasMoved, cloudMs: guestMs.moved, signal })
   if (hasMoved(after)) return ok(`an extension moved the ${name}`)
-  return failed(`the ${name} did not show its new deadline, so ${risk}. ${timerFix(provider)}`, 'backstop')
+  return failed(`the ${name} did not show its new deadline, so ${risk}. ${timerFix(timerTraitsOf(provider))}`, 'backstop')
 }
 
 /** Asks again while a failed check may be due to a lagging listing, or on a cloud to a failed read. */
@@ -146,7 +148,7 @@ export const checkBox = async (run: TestRun, handle: LeaseHandle): Promise<void>
   await check('armed', "Reading the box's timer", async (signal) => {
     const { timer } = await engineAnswer(signal)
     before = await awaitTimer(run, handle, timer, { isFinal: ({ state }) => state === 'armed', cloudMs: guestMs.armed, signal })
-    return judgeTimer(before, handle.lease.provider, modeOf(handle))
+    return judgeTimer(before, timerTraitsOf(handle.lease.provider), modeOf(handle))
   })
   await check('moved', "Moving the box's timer", async (signal) =>
     checkMove(run, handle, { engine: await engineAnswer(signal), before }, signal),

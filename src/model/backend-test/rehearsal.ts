@@ -3,7 +3,7 @@ import { marginMs } from '../settings/sweep.ts'
 import type { BackendCheck } from '../wire/index.ts'
 import { failed, ok } from './checks.ts'
 import type { Obstacle } from './failures.ts'
-import { timerFix } from './timer.ts'
+import { timerFix, type TimerTraits } from './timer.ts'
 
 /** No backstop of a rehearsal is ever further away than this. */
 export const longestLifetimeSeconds = 3600
@@ -105,7 +105,7 @@ export const machineStateOf = (read: MachineRead): MachineState => {
 export const hasEnded = ({ kind }: MachineState): boolean => kind !== 'running' && kind !== 'unknown'
 
 export interface BackstopFacts {
-  provider: string
+  provider: TimerTraits
   machine: string
   /** The last state before the backstop was due, or a later one in which the machine ran. */
   beforeDue: MachineState
@@ -118,7 +118,7 @@ export const judgeBackstop = ({ provider, machine, beforeDue, last }: BackstopFa
   if (beforeDue.kind !== 'running')
     return failed(`${machine} was not seen running until its backstop was due (${beforeDue.text}). Repeat the test`)
   // Other providers stop a machine by design, or before they delete it.
-  if (last.kind === 'stopped' && provider === 'aws') {
+  if (last.kind === 'stopped' && provider.name === 'aws') {
     const fix = "Exempt Leasehold's instances from the account rule that changes their shutdown behaviour from terminate to stop"
     return failed(`the backstop only stopped ${machine}, so its disk would stay billed. ${fix}`, 'backstop')
   }

@@ -31,13 +31,20 @@ export const reportedTimer = (provider: ProviderFacts, { guard, backstopAt, back
 
 /** The state folders of the guest script on Linux, on macOS and in a pod. */
 const guestFolders = ['/var/lib/leasehold', '/var/db/leasehold', '/.leasehold-state']
-const guestProviders: Record<LeaseMode, string[]> = {
-  coordinator: ['aws', 'azure', 'kubernetes'],
-  direct: ['aws', 'azure', 'kubernetes', 'gcp'],
+
+/** What a provider's entry in the registry declares about its timer. */
+export interface TimerTraits {
+  name: string
+  /** The modes in which the guest script is the timer. */
+  guestTimer?: readonly LeaseMode[]
+  /** The file in which another backstop keeps its deadline. @param folder the box's own */
+  backstopFile?: (folder: string) => string
+  /** The guest script reads the machine's tags from the metadata service. */
+  readsMetadata?: true
 }
 
 export interface TimerPlace {
-  provider: string
+  provider: TimerTraits
   mode: LeaseMode
   reported: BackendTimer['state']
   /** Of a `process` box. */
@@ -47,11 +54,9 @@ export interface TimerPlace {
 /** The files in which the timer in a box may keep its deadline. Empty if the provider's report decides. */
 export const timerFiles = ({ provider, mode, reported, boxFolder }: TimerPlace): string[] => {
   if (reported === 'unarmed') return []
-  if (reported === 'in-guest' || guestProviders[mode].includes(provider))
+  if (reported === 'in-guest' || provider.guestTimer?.includes(mode))
     return guestFolders.map((folder) => `${folder}/${mode === 'direct' ? guardFiles.labels : 'age'}`)
-  if (mode === 'direct') return []
-  if (provider === 'docker') return ['/.leasehold-guard/expiry']
-  return provider === 'process' ? [`${boxFolder}/deadline`] : []
+  return mode === 'coordinator' && provider.backstopFile ? [provider.backstopFile(boxFolder)] : []
 }
 
 /** @param text the content of the `timerFiles` */
@@ -63,16 +68,16 @@ export const timerInFiles = (text: string): BackendTimer => {
 
 export const timerName = (mode: LeaseMode): string => (mode === 'direct' ? 'guard' : 'backstop')
 
-export const timerFix = (provider: string): string =>
-  ['aws', 'azure', 'gcp'].includes(provider)
+export const timerFix = ({ readsMetadata }: TimerTraits): string =>
+  readsMetadata
     ? 'Check that the image has curl and lets root reach the metadata service, and that no account rule hides the tags or removes the deadline'
     : "Check the image against the provider's guide, and that no account rule removes the deadline"
 
-export const judgeTimer = ({ state, detail }: BackendTimer, provider: string, mode: LeaseMode): BackendCheck => {
+export const judgeTimer = ({ state, detail }: BackendTimer, provider: TimerTraits, mode: LeaseMode): BackendCheck => {
   const name = timerName(mode)
   const consequence = mode === 'direct' ? 'an expired box runs until a cleanup' : 'a box runs on while the coordinator is down'
   if (state === 'armed') return ok(`the ${name} is armed`)
-  if (state === 'none') return skipped(`${provider} has no ${name}, so ${consequence}`)
+  if (state === 'none') return skipped(`${provider.name} has no ${name}, so ${consequence}`)
   if (state === 'unarmed') return failed(`the ${name} is not armed, so ${consequence}: ${detail}. ${timerFix(provider)}`, 'backstop')
   if (state === 'unreadable') return failed(`the ${name} could not be read: ${detail}. Fix that, and repeat the test`, 'unreadable')
   return skipped(`${detail || `the provider does not report the ${name}`}; if the ${name} is unarmed, ${consequence}`)

@@ -4,7 +4,7 @@ import type { Guest } from '../cloud/user-data.ts'
 import type { CreateRequest } from '../contract.ts'
 
 /** macOS has neither /proc nor `timeout`, but it includes Perl. */
-const macOS: GuestSystem = {
+export const macOS: GuestSystem = {
   readUptime: `up=$(perl -MTime::HiRes=clock_gettime,CLOCK_MONOTONIC -e 'print int clock_gettime(CLOCK_MONOTONIC)')`,
   timeout: `perl -e 'alarm shift; exec @ARGV or exit 127'`,
 }

@@ -1,4 +1,4 @@
-/** Validates the settings of a cloud backend. Each reader throws a `ConfigError` that names the key. */
+/** Validates the settings of a backend. Each reader throws a `ConfigError` that names the key. */
 import { isMapping } from '../../lib/mapping.ts'
 import { readAs } from '../../model/settings/shapes.ts'
 import { ConfigError, engineConfigKeys, type Timing } from '../contract.ts'
@@ -8,11 +8,14 @@ export type Format = readonly [pattern: RegExp, description: string]
 
 export const urlFormat: Format = [/^https?:\/\/[\w.:[\]-]+(?:\/[\w./-]*)?$/, 'an http or https URL without a user name']
 
+export const anyText: Format = [/^[^\0]+$/, 'a non-empty string']
+
 export interface SettingsReader {
   text(key: string, format: Format): string | null
   /** Accepts a list or a comma-separated string. */
   list(key: string, format: Format): string[] | null
   integer(key: string, minimum: number, maximum: number): number | null
+  number(key: string, minimum: number, maximum: number): number | null
   flag(key: string): boolean | null
   /** Accepts one of the lower-case words, in any letter case. */
   word<T extends string>(key: string, words: readonly T[]): T | null
@@ -39,14 +42,18 @@ export const readSettings = (provider: string, config: unknown): SettingsReader 
     return value
   }
   const matching = (value: unknown, pattern: RegExp): value is string => typeof value === 'string' && pattern.test(value)
-  const integer: SettingsReader['integer'] = (key, minimum, maximum) =>
-    take(key, `an integer from ${minimum} to ${maximum}`, (written) => {
-      const value = readAs('number', written)
-      return typeof value === 'number' && Number.isInteger(value) && value >= minimum && value <= maximum ? value : undefined
-    })
+  const inRange =
+    (noun: string, isValid: (value: number) => boolean): SettingsReader['number'] =>
+    (key, minimum, maximum) =>
+      take(key, `${noun} from ${minimum} to ${maximum}`, (written) => {
+        const value = readAs('number', written)
+        return typeof value === 'number' && isValid(value) && value >= minimum && value <= maximum ? value : undefined
+      })
+  const integer = inRange('an integer', Number.isInteger)
   return {
     take,
     integer,
+    number: inRange('a number', Number.isFinite),
     text: (key, [pattern, description]) =>
       take(key, description, (value) => {
         const text = typeof value === 'number' ? String(value) : value

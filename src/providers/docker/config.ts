@@ -1,7 +1,7 @@
 import { isAbsolute, normalize } from 'node:path/posix'
 import { AddressError, defaultHost, type EngineAddress, parseAddress } from '../../lib/docker/address.ts'
-import { readAs } from '../../model/settings/shapes.ts'
-import { ConfigError, engineConfigKeys } from '../contract.ts'
+import { ConfigError } from '../contract.ts'
+import { anyText, type Format, ifSet, readSettings } from '../cloud/settings.ts'
 
 export interface DockerConfig {
   /** As configured. `address` is the parsed form. */
@@ -40,64 +40,13 @@ export interface DockerConfig {
   proxies?: 'none' | 'without-password' | 'with-password'
 }
 
-const defaults = { image: 'debian:stable-slim', folder: '/work', network: 'own', root: 'writable', graceSeconds: 5 } as const
 /** Less than half the deadline of a call. */
 const maximumGraceSeconds = 10
-const keys = [
-  'host',
-  'tlsCa',
-  'tlsCert',
-  'tlsKey',
-  'image',
-  'allowedImages',
-  'serviceImages',
-  'pull',
-  'folder',
-  'network',
-  'root',
-  'graceSeconds',
-  'memoryMb',
-  'cpus',
-  'runtime',
-  'platform',
-  'shmMb',
-  'proxies',
-] as const satisfies (keyof DockerConfig)[]
+const imageFormat: Format = [/./s, 'an image name']
 
-type Given = Partial<Record<keyof DockerConfig, unknown>>
-
-const textOr = <T extends string | null>(given: Given, key: keyof DockerConfig, byDefault: T): string | T => {
-  const value = given[key] ?? byDefault
-  if (value !== null && (typeof value !== 'string' || value === '' || value.includes('\0')))
-    throw new ConfigError(`${key} must be a non-empty string`)
-  return value as string | T
-}
-
-const oneOf = <T extends string>(given: Given, key: keyof DockerConfig, values: readonly [T, ...T[]]): T => {
-  const known = values.find((one) => one === readAs('word', given[key] ?? values[0]))
-  if (known === undefined) throw new ConfigError(`${key} must be one of ${values.join(', ')}`)
-  return known
-}
-
-const numberOr = <T extends number | null>(given: Given, key: keyof DockerConfig, byDefault: T, from: number, to: number): number | T => {
-  const value = readAs('number', given[key] ?? byDefault)
-  if (value !== null && (typeof value !== 'number' || !(value >= from && value <= to)))
-    throw new ConfigError(`${key} must be a number from ${from} to ${to}`)
-  return value as number | T
-}
-
-const imagesOf = (given: unknown, key: string): string[] => {
-  const images: unknown = typeof given === 'string' ? given.split(/\s*,\s*/) : given
-  if (Array.isArray(images) && images.every((one): one is string => typeof one === 'string' && one !== '')) return images
-  throw new ConfigError(`${key} must be a list of image names`)
-}
-
-const folderOf = (given: Given): string => {
-  const folder = textOr(given, 'folder', defaults.folder)
-  const taken = /^\/(\.leasehold(-guard)?|proc|sys|dev|etc)?(\/|$)/.test(folder)
-  if (!isAbsolute(folder) || normalize(folder) !== folder || folder.endsWith('/') || folder.includes(':') || taken)
-    throw new ConfigError('folder must be an absolute path in the box, such as /work, and not a system directory')
-  return folder
+const validFolder = (folder: unknown): string | undefined => {
+  if (typeof folder !== 'string' || !isAbsolute(folder) || normalize(folder) !== folder || /[:\0]|\/$/.test(folder)) return undefined
+  return /^\/(\.leasehold(-guard)?|proc|sys|dev|etc)?(\/|$)/.test(folder) ? undefined : folder
 }
 
 /** @throws ConfigError */
@@ -114,33 +63,30 @@ export const addressOf = ({ host, tlsCa, tlsCert, tlsKey }: Pick<DockerConfig, '
 
 /** Throws `ConfigError`, naming the key. Missing and null give the default. */
 export const parseDockerConfig = (config: unknown, environment = process.env): DockerConfig => {
-  if (config !== undefined && config !== null && (typeof config !== 'object' || Array.isArray(config)))
-    throw new ConfigError('the configuration of a docker backend must be a mapping')
-  const given = (config ?? {}) as Given
-  const surplus = Object.keys(given).find((key) => ![...keys, ...engineConfigKeys].includes(key))
-  if (surplus !== undefined)
-    throw new ConfigError(`unknown key '${surplus}'; valid keys for a docker backend: ${[...keys, ...engineConfigKeys].join(', ')}`)
+  const read = readSettings('docker', config)
   const parsed: DockerConfig = {
-    host: textOr(given, 'host', defaultHost(environment)),
-    tlsCa: textOr(given, 'tlsCa', null),
-    tlsCert: textOr(given, 'tlsCert', null),
-    tlsKey: textOr(given, 'tlsKey', null),
-    image: textOr(given, 'image', defaults.image),
-    // Stored only when given, so that an older version can still read the backend.
-    ...(given.allowedImages == null ? {} : { allowedImages: imagesOf(given.allowedImages, 'allowedImages') }),
-    ...(given.serviceImages == null ? {} : { serviceImages: imagesOf(given.serviceImages, 'serviceImages') }),
-    ...(given.pull == null ? {} : { pull: oneOf(given, 'pull', ['missing', 'never']) }),
-    ...(given.runtime == null ? {} : { runtime: textOr(given, 'runtime', '') }),
-    ...(given.platform == null ? {} : { platform: textOr(given, 'platform', '') }),
-    ...(given.shmMb == null ? {} : { shmMb: numberOr(given, 'shmMb', 0, 1, 2 ** 24) }),
-    ...(given.proxies == null ? {} : { proxies: oneOf(given, 'proxies', ['none', 'without-password', 'with-password']) }),
-    folder: folderOf(given),
-    network: oneOf(given, 'network', ['own', 'internal']),
-    root: oneOf(given, 'root', ['writable', 'readonly']),
-    graceSeconds: numberOr(given, 'graceSeconds', defaults.graceSeconds, 0, maximumGraceSeconds),
-    memoryMb: numberOr(given, 'memoryMb', null, 6, 2 ** 24),
-    cpus: numberOr(given, 'cpus', null, 0.01, 4096),
+    host: read.text('host', anyText) ?? defaultHost(environment),
+    tlsCa: read.text('tlsCa', anyText),
+    tlsCert: read.text('tlsCert', anyText),
+    tlsKey: read.text('tlsKey', anyText),
+    image: read.text('image', anyText) ?? 'debian:stable-slim',
+    ...ifSet({
+      allowedImages: read.list('allowedImages', imageFormat),
+      serviceImages: read.list('serviceImages', imageFormat),
+      pull: read.word('pull', ['missing', 'never']),
+      runtime: read.text('runtime', anyText),
+      platform: read.text('platform', anyText),
+      shmMb: read.number('shmMb', 1, 2 ** 24),
+      proxies: read.word('proxies', ['none', 'without-password', 'with-password']),
+    }),
+    folder: read.take('folder', 'an absolute path in the box, such as /work, and not a system directory', validFolder) ?? '/work',
+    network: read.word('network', ['own', 'internal']) ?? 'own',
+    root: read.word('root', ['writable', 'readonly']) ?? 'writable',
+    graceSeconds: read.number('graceSeconds', 0, maximumGraceSeconds) ?? 5,
+    memoryMb: read.number('memoryMb', 6, 2 ** 24),
+    cpus: read.number('cpus', 0.01, 4096),
   }
+  read.done()
   addressOf(parsed)
   return parsed
 }

@@ -11,6 +11,7 @@ import type { CleanupView, LeaseView } from '../../../model/wire/index.ts'
 import type { ResourceIdentity } from '../../../providers/contract.ts'
 import { createMachine, type MachineOrder } from '../create.ts'
 import { TestFailure } from '../wait.ts'
+import { timerTraitsOf } from '../../../providers/registry.ts'
 import type { Coordinator } from './coordinator.ts'
 import { retryRefused } from './obstacles.ts'
 import { clientOf, machineOf, readAttemptsOf, requireRunning, waitOn, type Stage, type Step } from './stage.ts'
@@ -107,7 +108,7 @@ export const awaitBackstop: Step = async (stage, signal) => {
     obstaclesIn: ({ obstacles }) => obstacles,
     signal,
   })
-  const result = judgeBackstop({ provider: provider.name, machine: machine.nativeId, beforeDue, last })
+  const result = judgeBackstop({ provider: timerTraitsOf(provider.name), machine: machine.nativeId, beforeDue, last })
   if (result.result !== 'ok') return result
   // The orphan shows that nothing else has ended the test's machines.
   await requireRunning(stage, first, signal)
