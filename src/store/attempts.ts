@@ -5,7 +5,6 @@ import { hex, uuidv7Hex } from '../lib/ids.ts'
 import { noBackstopFact } from '../model/keeping/backstop.ts'
 import type { Discard, KeepingRecord, RecordedCompanion, Requested } from '../model/keeping/record.ts'
 import { identityKey } from '../model/removal/identity.ts'
-import type { InspectRequest, ResourceIdentity } from '../providers/contract.ts'
 import { forUpdate, rowsIn } from './bulk.ts'
 import type { Selectable, Updateable } from 'kysely'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
@@ -203,12 +202,7 @@ export const fixedBackstopAt = (attempt: AttemptRow | undefined): number | null 
   attempt?.backstop === 'fixed' && attempt.outcome !== 'absent' ? attempt.backstop_at : null
 
 /** A create records its companions before its machine. An adopted box, one of an older version and one newer than a backup have no such record. */
-const recordedKindsOf = (attempt: AttemptRow): string[] | undefined =>
+export const recordedKindsOf = (attempt: AttemptRow): string[] | undefined =>
   attempt.requested === null || attempt.native_id === null || isNewerThanBackup(attempt)
     ? undefined
     : companionsOf(attempt).map(({ kind }) => kind)
-
-export const inspectRequestOf = (attempt: AttemptRow, known: readonly ResourceIdentity[]): InspectRequest => {
-  const { ref, location, token: attemptToken } = attempt
-  return { ref, location, attemptToken, known, recordedKinds: recordedKindsOf(attempt) }
-}

@@ -1,8 +1,9 @@
 /** The engine's provider calls: each has a deadline, and states what the rate limit means for it. Listings have their own deadlines. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import type { CallContext, Provider } from '../../providers/contract.ts'
+import type { CallContext, Provider, InspectRequest, ResourceIdentity } from '../../providers/contract.ts'
 import { WaitsForBudget } from '../budget/deferral.ts'
+import { type AttemptRow, recordedKindsOf } from '../../store/attempts.ts'
 
 /** What a failed call returns. */
 export interface Fallback<F> {
@@ -37,4 +38,9 @@ export const callProvider = async <T, F = never>(
     if (options.ifThrottled === 'throw' || (options.ifThrottled === 'defer' && error instanceof WaitsForBudget)) throw error
     return options.failed(errorText(error), error)
   }
+}
+
+export const inspectRequestOf = (attempt: AttemptRow, known: readonly ResourceIdentity[]): InspectRequest => {
+  const { ref, location, token: attemptToken } = attempt
+  return { ref, location, attemptToken, known, recordedKinds: recordedKindsOf(attempt) }
 }

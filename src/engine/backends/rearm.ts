@@ -12,10 +12,12 @@ import { readObstacles, stopsAmong } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { isLockValid, type RowLock } from '../pipeline/index.ts'
+import { fallbackTiming } from '../../model/provision/timing.ts'
 import { callProvider } from './call.ts'
 
 /** How long after its lease's TTL a box ends itself, so that the coordinator's removal comes first. */
-export const backstopSeconds = (provider: Pick<Provider, 'backstopSeconds'>): number => provider.backstopSeconds ?? 300
+export const backstopSeconds = (provider: Pick<Provider, 'backstopSeconds'>): number =>
+  provider.backstopSeconds ?? fallbackTiming.backstopSeconds
 
 export interface Backstop {
   provider: Provider

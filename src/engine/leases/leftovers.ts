@@ -1,8 +1,8 @@
 /** Lists what a vanished machine left behind, for the finding that reports it. */
 import { isUntagged } from '../../model/removal/ownership.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { callProvider, incompleteOutcome } from '../backends/call.ts'
-import { type AttemptRow, inspectRequestOf } from '../../store/attempts.ts'
+import { callProvider, incompleteOutcome, inspectRequestOf } from '../backends/call.ts'
+import type { AttemptRow } from '../../store/attempts.ts'
 
 export interface Leftovers {
   /** Resources with ownership tags, which sweeps will evaluate. */

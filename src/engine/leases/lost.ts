@@ -10,8 +10,8 @@ import type { Tx } from '../../store/store.ts'
 import { endMachine } from '../keeping/machine-gone.ts'
 import { instanceTarget, leaseTarget, reportFinding, resolveAbout, type Target } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
+import { failLease } from '../fail-lease.ts'
 import type { Leftovers } from './leftovers.ts'
-import { failLease } from './fail.ts'
 
 export interface Lost {
   lease: LeaseRow | null

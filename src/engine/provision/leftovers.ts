@@ -2,8 +2,8 @@
 import { uniqueMembers } from '../../model/removal/identity.ts'
 import { backendPolicy } from '../../model/removal/missing-member.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { companionsOf, inspectRequestOf } from '../../store/attempts.ts'
-import { callProvider, incompleteOutcome } from '../backends/call.ts'
+import { companionsOf } from '../../store/attempts.ts'
+import { callProvider, incompleteOutcome, inspectRequestOf } from '../backends/call.ts'
 import type { ProvisionWork } from './load.ts'
 
 /** Only a recorded id or the immutable attempt token counts. If the machine shows up in this read, the whole group is left to sweeps. */

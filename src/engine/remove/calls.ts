@@ -11,11 +11,10 @@ import type {
   ResourceIdentity,
   ReadOutcome,
 } from '../../providers/contract.ts'
-import { inspectRequestOf } from '../../store/attempts.ts'
 import { forRemoval } from '../budget/admit.ts'
 import { withForeignDisks } from '../keeping/foreign-disks.ts'
 import { withSignature } from '../keeping/ownership.ts'
-import { callProvider, unknownOutcome, incompleteOutcome } from '../backends/call.ts'
+import { callProvider, unknownOutcome, incompleteOutcome, inspectRequestOf } from '../backends/call.ts'
 import { type Pass, providerOfPass } from './pass.ts'
 
 const call = async <T>(

@@ -4,10 +4,10 @@ import { remainingOf, stoppedOf } from '../../model/removal/record.ts'
 import type { Seen } from '../../model/removal/stopped.ts'
 import { inOrder } from '../../model/removal/topology.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { identityOf, inspectRequestOf } from '../../store/attempts.ts'
+import { identityOf } from '../../store/attempts.ts'
 import type { EngineContext } from '../context.ts'
 import { withTiming } from '../backends/timing.ts'
-import { callProvider } from '../backends/call.ts'
+import { callProvider, inspectRequestOf } from '../backends/call.ts'
 import type { RemovalWork } from './load.ts'
 
 /** A user or a row lock waits for the result. */

@@ -8,7 +8,7 @@ import { findingsAbout } from '../../store/findings.ts'
 import { markForReview } from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
 import { event } from '../record.ts'
-import { failLease } from '../leases/fail.ts'
+import { failLease } from '../fail-lease.ts'
 import { about, endsLease, lockAll, reportOnInstance, type Pass } from './pass.ts'
 
 /**

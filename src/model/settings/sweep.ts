@@ -2,6 +2,7 @@
  * Each provider's sweep settings, with their origins. An empty variable counts as unset, and an explicit 0 is kept where it is valid. An
  * invalid value is rejected with the variable's name.
  */
+import { type BackendTiming, fallbackTiming } from '../provision/timing.ts'
 import type { Setting } from './index.ts'
 import type { ProviderDefaults } from './provider.ts'
 
@@ -120,7 +121,7 @@ export const defaultGraceMs = 900_000
 const defaultReportEveryMs = 86_400_000
 
 /** How far apart two times must be to be ordered despite clock skew and listing lag. */
-export const marginMs = ({ marginSeconds = 600, visibilitySeconds = 0 }: { marginSeconds?: number; visibilitySeconds?: number }): number =>
+export const marginMs = ({ marginSeconds = fallbackTiming.marginSeconds, visibilitySeconds = 0 }: Partial<BackendTiming>): number =>
   Math.max(marginSeconds, 2 * visibilitySeconds) * 1000
 
 /**

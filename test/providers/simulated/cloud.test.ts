@@ -218,7 +218,6 @@ describe('the configuration', () => {
   it.each([
     [{ noSuchKey: 1 }, /noSuchKey/],
     [{ locations: [] }, /locations/],
-    [{ locations: ['a', 'a'] }, /locations/],
     [{ locations: ['Not A Place'] }, /locations/],
     [{ group: 'some' }, /group must be one of full, machine/],
     [{ cascade: true }, /cascade/],

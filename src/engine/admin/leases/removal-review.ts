@@ -31,7 +31,7 @@ import type { EngineContext } from '../../context.ts'
 import { event, instanceTarget, leaseTarget, resourceTargets } from '../../record.ts'
 import { loadRemovals } from '../../remove/load.ts'
 import { auditOperator } from '../../operator-audit.ts'
-import { failLease } from '../../leases/fail.ts'
+import { failLease } from '../../fail-lease.ts'
 import { getRemoval, removalNotFound } from './removals.ts'
 import { removalOfStrandedBox } from './stranded-box.ts'
 

@@ -1,8 +1,8 @@
 /** Ends a lease as `failed`. */
-import { appendEvents } from '../../store/events.ts'
-import { failLiveLeases, type LeaseRow } from '../../store/leases.ts'
-import type { Tx } from '../../store/store.ts'
-import { event, type Target } from '../record.ts'
+import { appendEvents } from '../store/events.ts'
+import { failLiveLeases, type LeaseRow } from '../store/leases.ts'
+import type { Tx } from '../store/store.ts'
+import { event, type Target } from './record.ts'
 
 /** A lease that has ended keeps its state, and gets no event. The caller holds the lease's lock. */
 export const failLease = async (
