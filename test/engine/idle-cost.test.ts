@@ -19,13 +19,13 @@ const intervalMs = 900_000
 const backends = 450
 const batches = 3
 
-/** Records every provider call. */
+/** Records every provider call. Parsing settings sends no request. */
 const counted = (provider: Provider): { provider: Provider; calls: string[] } => {
   const calls: string[] = []
   const watched = new Proxy(provider, {
     get: (target, name) => {
       const value: unknown = Reflect.get(target, name)
-      return typeof value !== 'function'
+      return typeof value !== 'function' || name === 'parseConfig'
         ? value
         : (...args: unknown[]): unknown => {
             calls.push(String(name))

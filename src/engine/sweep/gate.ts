@@ -52,13 +52,16 @@ const read = async (session: Session, work: SweepWork): Promise<Activity> => {
 
 /** A due row that is not locked. */
 export type DueGate = Activity &
-  Pick<CleanupRow, 'id' | 'clean_at' | 'clean_mode' | 'outcome' | 'listed_at' | 'requested_at' | 'due_at' | 'lock_fence'> & {
+  Pick<
+    CleanupRow,
+    'id' | 'project' | 'backend' | 'clean_at' | 'clean_mode' | 'outcome' | 'listed_at' | 'requested_at' | 'due_at' | 'lock_fence'
+  > & {
     provider: string
   }
 
 /** The longest due first. A dead worker's row is left to the pipeline's normal fetch. */
 export const readDueGates = async (session: Session, now: number, limit: number): Promise<DueGate[]> => {
-  const query = sql<DueGate>`select c.id, c.clean_at, c.clean_mode, c.outcome, c.listed_at, c.requested_at, c.due_at, c.lock_fence, b.provider, ${activity}
+  const query = sql<DueGate>`select c.id, c.project, c.backend, c.clean_at, c.clean_mode, c.outcome, c.listed_at, c.requested_at, c.due_at, c.lock_fence, b.provider, ${activity}
     where c.due_at <= ${now} and c.lock_owner is null order by c.due_at limit ${limit}`
   return (await query.execute(session.db)).rows
 }

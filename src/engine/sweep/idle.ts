@@ -1,9 +1,9 @@
 /**
- * Reschedules idle backends, which are the majority in a large installation. One statement reads the gates of all due backends, and another
- * reschedules those with no reason to list. This takes no lock and no provider call.
+ * Reschedules idle backends, which are the majority in a large installation. Two statements read the gates and settings of all due backends,
+ * and a third reschedules those with no reason to list. This takes no lock and no provider call.
  */
 import { nextDue } from '../../model/sweep/index.ts'
-import { listBackends } from '../../store/backends.ts'
+import { rowsIn } from '../../store/bulk.ts'
 import { deferCleanups } from '../../store/cleanups.ts'
 import type { EngineContext } from '../context.ts'
 import { type Placed, sweepMarginMs } from '../backends/timing.ts'
@@ -14,7 +14,7 @@ const batch = 200
 /** False if a denied kind needs a probe, or this process cannot list the provider. */
 const isIdle = (context: EngineContext, row: DueGate, backends: readonly Placed[], now: number): boolean => {
   const provider = context.providers.get(row.provider)
-  const backend = backends.find(({ project, name }) => `${project}/${name}` === row.id)
+  const backend = backends.find(({ project, name }) => project === row.project && name === row.backend)
   if (provider?.list === undefined) return false
   const settings = context.sweepSettings(row.provider)
   if (settings.mode.value === 'off') return true
@@ -24,7 +24,8 @@ const isIdle = (context: EngineContext, row: DueGate, backends: readonly Placed[
 
 export const settleIdle = async (context: EngineContext, now: number): Promise<'lock' | 'again' | 'done'> => {
   const due = await context.store.read((session) => readDueGates(session, now, batch))
-  const backends = due.length === 0 ? [] : await context.store.read((session) => listBackends(session, null))
+  const projects = due.map((row) => row.project)
+  const backends = await context.store.read((session) => rowsIn(session, 'backends', 'project', projects))
   const idle = due.filter((row) => isIdle(context, row, backends, now))
   if (idle.length > 0)
     await context.store.write((tx) =>
