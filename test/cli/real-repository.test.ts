@@ -98,6 +98,21 @@ it.each(['LEASEHOLD_TOKEN=canary', 'canary', 'B="canary', 'B=canary${HOME}'])(
   },
 )
 
+it('refuses a .env file by its size before parsing it, and reads one at the limit', async () => {
+  const atLimit = 'A=1\n#'.padEnd(1024 * 1024, 'x')
+  const { root, run } = repository({ '.env': atLimit, large: `!${atLimit}` })
+  expect(readEnvFile('.env', root, (text) => expect.fail(text))).toEqual(['A=1'])
+  for (const path of ['large', '/dev/zero']) {
+    const { status, err } = await run(['run', '--env-from', path, '--', 'true'])
+    expect([status, err]).toEqual([2, expect.stringContaining(`${path}: the file is larger than 1 MiB`)])
+  }
+})
+
+it('refuses a small .env file whose references multiply', () => {
+  const { root } = repository({ '.env': `A=x\n${'A=${A}${A}\n'.repeat(24)}` })
+  expect(() => readEnvFile('.env', root, (text) => expect.fail(text))).toThrow('.env:21: the references expand to more than 1 MiB')
+})
+
 it('answers --env-file with a pointer, and keeps it from Node.js', () => {
   const { status, stderr } = spawnSync(executable, ['run', '--env-file', 'missing', '--', 'true'], { encoding: 'utf8' })
   expect([status, stderr]).toEqual([2, expect.stringContaining('--env-from')])

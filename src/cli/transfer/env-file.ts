@@ -2,7 +2,7 @@
  * Reads the `.env` file of `--env-from` or `envFrom`. Node's `parseEnv` would cut a password at `#`, take an indented comment for a
  * variable, and skip a broken line in silence. Errors never show a line's text, which may be a secret.
  */
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { decodeText } from '../../lib/text.ts'
 import type { Cli } from '../support/cli.ts'
@@ -14,9 +14,30 @@ const quotedValue = /[^\S\n]*(?:"((?:[^"\\]|\\[^])*)"|'([^']*)'|`([^`]*)`)[^\S\n
 const plainValue = /(?![^\S\n]*["'`])[^\n]*/y
 const escapes: Record<string, string> = { n: '\n', r: '\r', t: '\t', '"': '"', '\\': '\\', $: '$' }
 
+/** Fits the largest allowed set of variables, even in UTF-16. */
+const mostBytes = 1024 * 1024
+const limitText = '1 MiB'
+
+/** Stops one byte past the limit, because the path may be a pipe or a device. */
+const readBytes = (path: string): Buffer => {
+  const buffer = Buffer.alloc(mostBytes + 1)
+  const file = openSync(path, 'r')
+  try {
+    let length = 0
+    while (length <= mostBytes) {
+      const count = readSync(file, buffer, length, buffer.length - length, null)
+      if (count === 0) return buffer.subarray(0, length)
+      length += count
+    }
+    throw new Error(`the file is larger than ${limitText}. Check that it is the right one`)
+  } finally {
+    closeSync(file)
+  }
+}
+
 const readText = (path: string, folder: string, option: string): string => {
   try {
-    const text = decodeText(readFileSync(resolve(folder, path)))
+    const text = decodeText(readBytes(resolve(folder, path)))
     if (text === null || text.includes('\0')) throw new Error('it is not text; save it as UTF-8')
     return text.replaceAll(/\r\n?/g, '\n')
   } catch (error) {
@@ -29,6 +50,7 @@ export const readEnvFile = (path: string, folder: string, warn: (text: string) =
   const text = readText(path, folder, option)
   const variables = new Map<string, string>()
   let at = 0
+  let expandedLength = 0
   const take = (pattern: RegExp): RegExpExecArray | null => {
     pattern.lastIndex = at
     const match = pattern.exec(text)
@@ -55,6 +77,8 @@ export const readEnvFile = (path: string, folder: string, warn: (text: string) =
       }
       warnOfReferences(otherwise ?? '')
       const found = variables.get(name) || (otherwise ?? variables.get(name))
+      expandedLength += found?.length ?? 0
+      if (expandedLength > mostBytes) refuse(`the references expand to more than ${limitText}; send large values in a file`)
       return found ?? refuse('the value refers to a variable that no earlier line sets; set that one, or use single quotes')
     })
   for (take(blank); at < text.length; take(blank)) {
