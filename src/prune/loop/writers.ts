@@ -168,7 +168,7 @@ export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: 
     .flatMap(({ Spec }) => anonymousVolumeWarnings(Spec))
   const users = (objects.services as unknown as JsonMap[]).filter((service) => reusableMountsOf(service).length > 0)
   const records = input.records.find(({ release }) => release === objects.release)
-  const droppedMoves = records && locations ? droppedMovesOf(records, objects.services, services, locations) : []
+  const droppedMoves = records && locations ? droppedMovesOf(records, objects.services, services.list, locations) : []
   if (users.length === 0 && droppedMoves.length === 0) return { ...report, warnings: anonymous }
 
   const written = servicesToWrite(objects, plan).map(({ Name }) => Name)
@@ -198,10 +198,13 @@ export const planWithVolumeNodes = async <Plan>(
   { swarm, clusterId }: SwarmPlace,
   { records, observation }: Snapshot,
 ): Promise<Plan> => {
+  const { services } = observation.objects
+  // A plan without a list of the services writes none, so it needs no locations.
+  if (!services.ok) return plan()
   const declared = rendered.releases.flatMap(({ objects }) => objects.services as unknown as JsonMap[])
   const recorded = records.kind === 'read' ? records.records.releases : []
   const own = recorded.filter(({ release }) => rendered.releases.some(({ objects }) => objects.release === release))
-  const volumes = [...declared.flatMap(reusableMountsOf).map(({ name }) => name), ...volumesUsedBy(own, observation.objects.services)]
+  const volumes = [...declared.flatMap(reusableMountsOf).map(({ name }) => name), ...volumesUsedBy(own, services.list)]
   if (volumes.length === 0) return plan()
   const lastRuns = await store.read((session) => lastRunsOn(session, clusterId, volumes))
   const now = await store.now()

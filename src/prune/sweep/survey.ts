@@ -4,7 +4,7 @@
  */
 import { sha256 } from '../../lib/sha256.ts'
 import { adoptedVolume } from '../../model/prune/adoption.ts'
-import { labelOf, type Listing } from '../../model/prune/diff/observed.ts'
+import { labelOf, type Listing, type LiveObject } from '../../model/prune/diff/observed.ts'
 import { asObjects, type ListedKind } from '../../model/prune/diff/plan.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import { newestOf } from '../../model/prune/history.ts'
@@ -59,6 +59,8 @@ export interface Survey {
 export interface SurveyInput {
   gate: Exclude<Gate, { kind: 'held' }>
   observation: Observation
+  /** The observation's services. No survey is taken if they could not be listed. */
+  services: readonly LiveObject[]
   records: SwarmRecords
   /** The cancelled removals of the Swarm's releases. */
   withdrawn: readonly PruneRemoval[]
@@ -120,8 +122,8 @@ const anonymousVolumeNotes = ({ name, spec }: Found['objects'][number]): string[
     : [`service ${name} loses the data in its anonymous volumes (${paths}) when scaled to zero or deleted, even without volume pruning`]
 }
 
-const moveNotes = ({ observation, locations }: SurveyInput, records: ReleaseRecords, declared: readonly { Name: string }[]): string[] =>
-  droppedMovesOf(records, declared, observation.objects.services, locations).map((run) => droppedMoveText(run, locations))
+const moveNotes = ({ services, locations }: SurveyInput, records: ReleaseRecords, declared: readonly { Name: string }[]): string[] =>
+  droppedMovesOf(records, declared, services, locations).map((run) => droppedMoveText(run, locations))
 
 /** A disposable release needs only the apply, whatever the health of the others. A removal that blocks the apply cannot wait for it. */
 const progressFor = (

@@ -59,8 +59,9 @@ const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonl
     return nothing(`this controller may not write to the Swarm: ${standing?.why ?? 'it has not registered yet'}`)
   const names = records.records.releases.map((one) => one.release)
   const withdrawn = names.length === 0 ? [] : await sweep.loop.store.read((session) => withdrawnPruneRemovals(session, sweep, names))
-  const locations = await movesOn(sweep, volumesUsedBy(records.records.releases, observation.objects.services), at)
-  const input = { gate, observation, records: records.records, withdrawn, appSetChanged: standing.appSetChanged, locations }
+  const services = observation.objects.services.list
+  const locations = await movesOn(sweep, volumesUsedBy(records.records.releases, services), at)
+  const input = { gate, observation, services, records: records.records, withdrawn, appSetChanged: standing.appSetChanged, locations }
   return { sweep, gate, at, survey: known(surveyOf(sweep, input)) }
 }
 

@@ -38,11 +38,12 @@ const originsOf = async ({ sweep, context, removal }: Pick<Work, 'sweep' | 'cont
 
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
- * @throws if the tasks could not be listed
+ * @throws if the services or the tasks could not be listed
  */
 export const noteVolumeNodes = async ({ sweep, context, removal, records }: Work, { services, tasks }: Users): Promise<void> => {
   const { release, body } = removal
   const { store } = sweep.loop
+  if (!services.ok) throw new Error(`the services could not be listed: ${services.why}`)
   if (!tasks.ok) throw new Error(`the tasks could not be listed: ${tasks.why}`)
   await recordPlaces(store, context, { services, tasks })
   if (body.volumeNodes !== undefined) return
@@ -52,7 +53,7 @@ export const noteVolumeNodes = async ({ sweep, context, removal, records }: Work
   const earlier = await store.read((session) => retainingPruneRemovals(session, sweep, [release], 0))
   body.volumeNodes = volumeNodesOf(
     withoutRemoteVolumes(places, records).filter(({ volume }) => names.includes(volume)),
-    { services: services.ok ? services.list : [], tasks: tasks.list },
+    { services: services.list, tasks: tasks.list },
     isSingleNode ? [] : await originsOf({ sweep, context, removal }, names),
     earlier.find((one) => one.id !== removal.id && one.body.uid === body.uid)?.body.volumeNodes,
   )

@@ -59,7 +59,9 @@ export const recordLastRuns = async (
 /** Records every node that has a volume, and where each of its managed writers runs now. */
 export const recordPlaces = async (store: Store, access: SwarmAccess, { services, tasks }: Users): Promise<void> => {
   if (!tasks.ok) return
-  const live = { services: services.ok ? services.list : [], tasks: tasks.list }
+  // Without the services, only a mount's own label shows its release, and no run or move can be determined.
+  if (!services.ok) return recordNewPlaces(store, access, { services: [], tasks: tasks.list })
+  const live = { services: services.list, tasks: tasks.list }
   await recordNewPlaces(store, access, live)
   const managed = live.services.filter(({ Spec }) => labelOf(Spec, uidLabel) !== null)
   await recordLastRuns(store, access.clusterId, managed, live)
