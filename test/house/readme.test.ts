@@ -1,7 +1,7 @@
-/** Follows the README's opening in its order, in one shell and one home folder, with the machine's own Node.js. */
+/** Follows the README's opening, in one shell and one home folder, with the machine's own Node.js. */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
@@ -16,6 +16,7 @@ import { patience, until } from '../support/until.ts'
 const root = join(import.meta.dirname, '../..')
 const readme = readFileSync(join(root, 'README.md'), 'utf8')
 const steps = [...readme.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, text]) => text)
+const [firstRun, proof, ...otherCommands] = steps[0].trim().split('\n')
 const { folder, remove } = scratchFolder()
 const PATH = process.env.PATH.split(delimiter)
   .filter((one) => !one.includes('node_modules'))
@@ -54,18 +55,22 @@ const makeApp = async (app, host) => {
   await sh(app, `git init -q; ${build}`, { DOCKER_HOST: host })
 }
 
-it.runIf(tier === 'release')('the first block installs what it needs in a fresh clone', slow, async () => {
-  const clone = join(folder, 'clone')
-  await sh(root, `mkdir ${clone}; git ls-files -z | tar --null -T - -c | tar -x -C ${clone}`)
-  const { stdout, stderr } = await sh(clone, steps[0])
-  expect(stderr + stdout).toMatch(/^setup: .*^Backend local passed/ms)
+it.runIf(tier === 'release').each([
+  ['the first run', firstRun, /^setup: .*^Linux .*Deleted by Leasehold\. Verified/ms],
+  ['the proof', proof, /^setup: .*^Backend local passed/ms],
+])('%s installs what it needs in a fresh clone', slow, async (_name, command, output) => {
+  const clone = mkdtempSync(join(folder, 'clone-'))
+  await sh(root, `git ls-files -z | tar --null -T - -c | tar -x -C ${clone}`)
+  const { stdout, stderr } = await sh(clone, command, { XDG_STATE_HOME: join(clone, '.tmp/state') })
+  expect(stderr + stdout).toMatch(output)
 })
 
 withOwnDocker('the opening', () =>
-  it.runIf(tier !== 'release')('works in its order, and no block changes what an earlier one does', slow, async () => {
-    // test/rehearsal/local.test.ts covers the first command and its output.
-    const local = `${/`(export PATH.*?)`/.exec(readme)[1]}\nleasehold run -- uname -a\n`
-    const [, , docker, start, trial, quoted, ...untested] = steps
+  it.runIf(tier !== 'release')('works in its order, and no block changes what another does', slow, async () => {
+    // test/rehearsal/local.test.ts covers the proof and its output.
+    expect(otherCommands).toEqual([expect.stringMatching(/^npm test +#/)])
+    const local = `${/`(export PATH.*?)`/.exec(readme)[1]}\n${firstRun}\n`
+    const [, , start, trial, quoted, docker, ...untested] = steps
     expect(untested).toEqual([])
     const [{ host }, port] = [await dockerEngine(), await freePort()]
     await makeApp(join(folder, 'my-app'), host)
@@ -76,12 +81,12 @@ withOwnDocker('the opening', () =>
       npm_config_update_notifier: 'false',
     })
     const type = openShell(env)
-    const runFirstBlocks = async () => {
+    const runWithoutCoordinator = async () => {
       expect(await type(local + docker)).toMatch(/^Linux .*^PONG$/ms)
       // init never overwrites a file.
       await type('rm ~/my-app/.leasehold.yml')
     }
-    await runFirstBlocks()
+    expect(await type(local)).toMatch(/^Linux .*Deleted by Leasehold\. Verified/ms)
 
     const server = spawn('sh', ['-c', start], { cwd: root, env, stdio: 'pipe', detached: true })
     for (const output of [server.stdout, server.stderr]) output.resume()
@@ -89,12 +94,12 @@ withOwnDocker('the opening', () =>
       await until(async () => (await fetch(`http://127.0.0.1:${port}/v1/ready`).catch(() => null))?.ok, 'the coordinator is ready')
       const output = (await type(trial)).replaceAll(/ +/g, ' ')
       for (const line of quoted.trim().split('\n')) expect(output).toContain(line.replace(/ at \d{4}.*/, '').replaceAll(/ +/g, ' '))
-      await runFirstBlocks()
+      await runWithoutCoordinator()
     } finally {
       process.kill(-Number(server.pid))
       await once(server, 'close')
     }
-    expect(await type(local)).toMatch(/^Linux /m)
+    await runWithoutCoordinator()
 
     // In the coordinator's data folder, the same command fails until its advice is followed.
     const inTrial = 'LEASEHOLD_DATA=~/leasehold-trial leasehold run -- true'
