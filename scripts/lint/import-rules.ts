@@ -1,4 +1,4 @@
-/** The import rules of ARCHITECTURE.md, "Modules". The linter applies them to every file in `src`. */
+/** What each module may import. The linter applies these rules to every file in `src`. */
 import { posix } from 'node:path'
 
 const contract = 'providers/contract.ts'
