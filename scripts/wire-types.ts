@@ -94,6 +94,8 @@ export const generated: Files = {
     ReplicaView: status.Replica,
     ReviewItemView: at(status.Status, 'review', 'items'),
     ReviewQueueView: at(status.Status, 'review'),
+    ReviewGroupView: status.reviewGroup,
+    FailingBackendView: status.failingBackend,
     StatusView: status.Status,
     FreezeView: views.Freeze,
     DoctorCheck: status.Check,

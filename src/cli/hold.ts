@@ -36,7 +36,7 @@ export const define = (command: Command, cli: Cli): void => {
       holds,
       [
         { title: 'ID', cell: (one) => one.id },
-        { title: 'ON', cell: (one) => `${one.targetType} ${one.targetID}` },
+        { title: 'ON', cell: (one) => `${one.targetType} ${one.targetID}${one.targetName ? ` (${one.targetName})` : ''}` },
         { title: 'REASON', cell: (one) => one.reason },
         { title: 'BY', cell: (one) => one.createdBy },
         { title: 'SINCE', cell: (one) => relative(one.createdAt, now) },

@@ -26,7 +26,15 @@ interface Options {
 }
 
 const pageSize = 500
-const orders: Record<MachineSort, 'asc' | 'desc'> = { cost: 'desc', name: 'asc', kind: 'asc', owner: 'asc', backend: 'asc', created: 'asc' }
+const orders: Record<MachineSort, 'asc' | 'desc'> = {
+  cost: 'desc',
+  name: 'asc',
+  kind: 'asc',
+  owner: 'asc',
+  backend: 'asc',
+  created: 'asc',
+  end: 'asc',
+}
 
 const kinds = Object.keys(machineKinds) as MachineKind[]
 
@@ -97,7 +105,11 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--project <project>', 'filter by project')
     .option('--backend <backend>', 'filter by backend')
     .option('--search <text>', "filter by a part of the name, owner, lease ID or the cloud's ID")
-    .addOption(new Option('--sort <column>', 'the most expensive or oldest comes first').choices(Object.keys(orders)).default('cost'))
+    .addOption(
+      new Option('--sort <column>', 'the most expensive, oldest or next to be deleted comes first')
+        .choices(Object.keys(orders))
+        .default('cost'),
+    )
   examples(withJson(withConnection(command)), 'machines', 'machines --kind orphan', 'machines --owner ana --sort created --json')
   act(command, async (flags) => {
     const options = flags as unknown as Options

@@ -70,6 +70,7 @@ const defineList = (command: Command, cli: Cli): void => {
         { title: 'ID', cell: (one) => one.id },
         { title: 'STATE', cell: (one) => `${one.state}${one.stuck ? ' (stuck)' : ''}`, style: (one) => stateStyle(one.state) },
         { title: 'NAME', cell: (one) => one.name },
+        { title: 'LEASE', cell: (one) => (one.leaseSlug ? `${one.leaseSlug} (${one.leaseID})` : one.leaseID) },
         { title: 'OWNER', cell: (one) => one.ownerName ?? one.owner },
         { title: 'CAUSE', cell: (one) => one.cause },
         { title: 'SINCE', cell: (one) => relative(one.openedAt, now) },

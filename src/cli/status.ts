@@ -130,7 +130,7 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview): 
   const { running } = overview
   const now = Date.parse(status.now)
   // An older coordinator sends none of these.
-  const { review, caps = [], notificationTroubles = [], applicationTroubles = [] } = status as Partial<StatusView>
+  const { review, caps = [], notificationTroubles = [], applicationTroubles = [], failingBackends = [] } = status as Partial<StatusView>
   const fields = cli.fields([
     ['coordinator', `${overview.coordinator}, version ${status.version}, installation ${status.installation}`],
     ['database', status.database],
@@ -148,6 +148,10 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview): 
     ['next', overview.next],
     ['open findings', status.counts.findings],
     ['needs review', review ? reviewSummary(review) : status.forPerson.join(', ')],
+    ...failingBackends.map(({ project, backend, since, error }): [string, string] => [
+      'failing',
+      printable(`sweeps of backend ${project}/${backend}, first failure ${relative(since, now)}: ${error}; see "leasehold doctor"`),
+    ]),
     ...notificationTroubles.map((one): [string, string] => ['notifications', printable(`${one.target}: ${one.message}`)]),
     ...applicationTroubles.map(({ application, message }): [string, string] => [
       'failing',

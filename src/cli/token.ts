@@ -1,6 +1,7 @@
 /** `leasehold admin token create|list|revoke`. A token's secret is shown once, when it is made. */
 import type { Command } from 'commander'
-import { roles, type TokenView } from '../model/wire/index.ts'
+import { counted } from '../lib/counted.ts'
+import { roles, type LeaseView, type TokenView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
@@ -34,15 +35,36 @@ export const define = (command: Command, cli: Cli): void => {
   const revoke = command
     .command('revoke')
     .summary('Revoke a token')
-    .description('Revoke a token immediately and permanently.')
+    .description("Revoke a token immediately and permanently, and list its owner's live leases, which keep running.")
     .argument('<id>')
   withJson(withConnection(revoke))
   examples(revoke, 'admin token revoke tk_0190f3c2a1b47d4c')
   act(revoke, async (flags, id = '') => {
     const { client } = await cli.session(flags)
-    const { token } = (await client.call<{ token: TokenView }>('DELETE', `/v1/tokens/${segment(id)}`)).body
-    cli.show(flags, token, () => `Revoked token ${token.name} (${token.id}).\n`)
+    const { token, liveLeases = [] } = (await client.call<Revoked>('DELETE', `/v1/tokens/${segment(id)}`)).body
+    cli.show(flags, token, () => `Revoked token ${token.name} (${token.id}).\n${liveLeasesText(cli, token.name, liveLeases)}`)
   })
+}
+
+interface Revoked {
+  token: TokenView
+  /** An older coordinator omits it. */
+  liveLeases?: LiveLease[]
+}
+type LiveLease = Pick<LeaseView, 'id' | 'slug' | 'project' | 'expiresAt'>
+
+const liveLeasesText = (cli: Cli, owner: string, leases: LiveLease[]): string => {
+  if (leases.length === 0) return ''
+  const table = cli.table(
+    [
+      { title: 'ID', cell: (one) => one.id },
+      { title: 'SLUG', cell: (one) => one.slug },
+      { title: 'PROJECT', cell: (one) => one.project },
+      { title: 'EXPIRES', cell: (one) => relative(one.expiresAt, cli.io.now()) },
+    ],
+    leases,
+  )
+  return `Owner ${owner} still has ${counted(leases.length, 'live lease')}. End one before it expires with "leasehold stop ID".\n${table}`
 }
 
 const defineCreate = (command: Command, cli: Cli): void => {

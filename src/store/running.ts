@@ -2,6 +2,7 @@
 import { sql, type RawBuilder } from 'kysely'
 import type { PriceColumns } from '../model/cost.ts'
 import type { MachineKind, MachineSort } from '../model/wire/cost.ts'
+import { among } from './bulk.ts'
 import { inProject, type HourlySum } from './costs.ts'
 import type { Session } from './store.ts'
 import { ownersCalled } from './owner-names.ts'
@@ -75,6 +76,10 @@ export interface MachineRow extends PriceColumns {
   attempt_id: string
   /** The resource key of a machine that is not its instance's current one. */
   stray_key: string | null
+  /** `provider/location/native-id` */
+  resource_key: string
+  /** Null for an orphan. */
+  instance_id: string | null
 }
 
 export interface MachineFilter {
@@ -89,7 +94,7 @@ export interface MachineFilter {
 
 const ownerName = sql`coalesce((select shown from owner_names n where n.owner = machines.owner), owner)`
 
-const sortColumns: Record<Exclude<MachineSort, 'owner'>, string> = {
+const sortColumns: Record<Exclude<MachineSort, 'owner' | 'end'>, string> = {
   cost: 'price_micros',
   name: 'name',
   kind: 'kind',
@@ -117,9 +122,11 @@ const matching = (project: string | null, filter: MachineMatch): RawBuilder<unkn
       select ${common}, ${kind} as kind, ${owner} as owner, case when ${ofLease} then s.slug else i.name end as name, a.location, a.native_id,
         case when ${ofLease} then s.id else i.id end as subject, case when ${ofLease} then 'lease' else 'instance' end as subject_type,
         coalesce(a.called_at, a.opened_at) as started_at,
-        case when a.id <> i.attempt_id then i.provider || '/' || a.location || '/' || a.native_id end as stray_key
+        case when a.id <> i.attempt_id then i.provider || '/' || a.location || '/' || a.native_id end as stray_key,
+        i.provider || '/' || a.location || '/' || a.native_id as resource_key, i.id as instance_id, s.expires_at
       from ${bound(project)} and ${exists}
-      union all select ${common}, 'orphan', o.owner, o.name, o.location, o.native_id, o.target, 'resource', coalesce(a.called_at, a.opened_at), null
+      union all select ${common}, 'orphan', o.owner, o.name, o.location, o.native_id, o.target, 'resource', coalesce(a.called_at, a.opened_at), null,
+        o.target, null, null
       from ${orphaned(project)}
     ) machines where ${sql.join(conditions, sql` and `)}`
 }
@@ -134,9 +141,25 @@ export const matchingSums = async (
   return (await query.execute(db)).rows
 }
 
+const orderOf = ({ sort, order }: MachineFilter): RawBuilder<unknown> => {
+  const direction = order === 'asc' ? sql`asc` : sql`desc`
+  // Only a forecast knows a machine's end. This order takes the likeliest machines of each kind in turn.
+  if (sort === 'end')
+    return sql`row_number() over (partition by kind order by coalesce(expires_at, started_at) ${direction}, native_id, subject)`
+  return sql`${sort === 'owner' ? ownerName : sql.ref(sortColumns[sort])} ${direction} nulls last`
+}
+
 export const listMachineRows = async ({ db }: Session, project: string | null, filter: MachineFilter): Promise<MachineRow[]> => {
   const query = sql<MachineRow>`select * from ${matching(project, filter)}
-    order by ${filter.sort === 'owner' ? ownerName : sql.ref(sortColumns[filter.sort])} ${filter.order === 'asc' ? sql`asc` : sql`desc`} nulls last, native_id, subject
-    limit ${filter.limit} offset ${filter.offset}`
+    order by ${orderOf(filter)}, native_id, subject limit ${filter.limit} offset ${filter.offset}`
   return (await query.execute(db)).rows
+}
+
+/** @param keys ids of leases or instances, or resource keys */
+export const machinesNamed = async (session: Session, project: string | null, keys: readonly string[]): Promise<MachineRow[]> => {
+  if (keys.length === 0) return []
+  const named = among(session, keys)
+  const query = sql<MachineRow>`select * from ${matching(project, {})}
+    and (subject in ${named} or instance_id in ${named} or resource_key in ${named})`
+  return (await query.execute(session.db)).rows
 }

@@ -1,6 +1,7 @@
 /** The reads that the dashboard pages through. */
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { reportFinding } from '../../src/engine/record.ts'
+import { slackBody } from '../../src/model/notify/messages.ts'
 import { testScope } from '../support/scripted-provider.ts'
 import { seedLeases } from '../support/seed.ts'
 import { eachStore } from '../support/stores.ts'
@@ -50,6 +51,98 @@ eachStore('reads for the dashboard', (openStore) => {
     expect(await counted()).toBe(reused)
     now += 31_000
     expect(await counted()).toBe(count + 1)
+  })
+
+  const get = async (path, token?) => (await bench.call('GET', `/v1/${path}`, undefined, { token })).body
+
+  it('sorts machines by their deletion, which a hold postpones or removes', async () => {
+    for (const [slug, ttlSeconds] of Object.entries({ held: 600, postponed: 700, late: 900, soon: 800 }))
+      await bench.lease({ slug, ttlSeconds })
+    await bench.call('POST', '/v1/holds', { targetType: 'lease', targetID: 'held', reason: 'r' })
+    await bench.call('POST', '/v1/holds', { targetType: 'lease', targetID: 'postponed', reason: 'r', durationSeconds: 850 })
+    const titles = async (query) => (await get(`machines?sort=end&${query}`)).machines.map(({ title }) => title)
+    expect(await titles('order=asc')).toEqual(['soon', 'postponed', 'late', 'held'])
+    expect(await titles('order=desc')).toEqual(['late', 'postponed', 'soon', 'held'])
+    expect(await titles('order=asc&offset=2&limit=5')).toEqual(['late', 'held'])
+    const { machines } = await get('machines?sort=name&order=asc')
+    const listed = (await leases('forecast=true')).toSorted((a, b) => a.slug.localeCompare(b.slug))
+    expect(listed.map(({ forecast }) => forecast.deletion)).toEqual(machines.map(({ forecast }) => forecast.deletion))
+    expect((await get('holds')).holds.map(({ targetName }) => targetName).toSorted()).toEqual(['held', 'postponed'])
+  })
+
+  it('pages by deletion through more machines than it compares, without a gap or a repeat', async () => {
+    const { lease } = await bench.lease({ ttlSeconds: 600 })
+    await bench.call('POST', '/v1/holds', { targetType: 'lease', targetID: lease.id, reason: 'r' })
+    await bench.engine.stop(0)
+    const seeding = {
+      owner: 'ci',
+      provider: lease.provider,
+      backend: lease.backend,
+      scope: testScope,
+      createdAgoMs: 0,
+      endsInMs: 3_600_000,
+    }
+    await seedLeases(bench.store, { ...seeding, count: 104 })
+    const ids = []
+    for (let offset = 0; offset < 120; offset += 10)
+      ids.push(...(await get(`machines?sort=end&order=asc&limit=10&offset=${offset}`)).machines.map(({ subject }) => subject.id))
+    expect([ids.length, new Set(ids).size, ids.at(-1)]).toEqual([105, 105, lease.id])
+  })
+
+  it("gives equal findings one row, the most expensive first, in the token's project only", async () => {
+    const report = (code, target, message, evidence = {}) =>
+      bench.store.write((tx) => reportFinding(tx, { code, project: 'default', scope: null, target, message, evidence }))
+    const resource = (id) => ({ type: 'resource', id: `scripted/a/${id}`, name: `scripted/a/${id}` })
+    await report('denied-kind', { type: 'backend', id: 'default/b', name: 'b' }, 'denied')
+    for (const perHour of [1, 4, 2, 3])
+      await report('untracked', resource(`i-${perHour}`), 'untracked', { price: { perHour, currency: 'USD', source: 'table' } })
+    const { groups } = await get('review')
+    expect(groups).toMatchObject([
+      {
+        code: 'untracked',
+        findings: 4,
+        perHour: [{ amount: 10 }],
+        subjects: [{ name: 'i-4' }, { name: 'i-3' }, { name: 'i-2' }],
+        moreSubjects: 1,
+      },
+      { code: 'denied-kind', findings: 1, perHour: [], subjects: [{ name: 'b' }] },
+    ])
+    expect((await get('review', await bench.token('reader', 'other'))).groups).toEqual([])
+  })
+
+  it('dates a failing account from the first of its consecutive failed or partial listings', async () => {
+    await bench.engine.stop(0)
+    const [{ project, name: backend }] = (await get('backends?project=default')).backends
+    const start = await bench.store.now()
+    let number = 0
+    const after = async (state, error) => {
+      number += 1
+      const certificate = JSON.stringify({ cells: [{ location: 'a', state, why: 'timeout' }], error })
+      const row = { id: `sw_${number}`, project, backend, mode: 'report', started_at: start + number, certificate }
+      await bench.store.write(({ db }) => db.insertInto('sweeps').values(row).execute())
+      return (await get('status')).status.failingBackends.map((one) => [Date.parse(one.since) - start, one.error])
+    }
+    await after('complete', 'an old failure')
+    expect(await after('complete', null)).toEqual([])
+    expect(await after('partial', null)).toEqual([[3, 'a could not be listed completely: timeout']])
+    expect(await after('partial', 'expired key')).toEqual([[3, 'expired key']])
+    expect((await get('status', await bench.token('reader', 'other'))).status.failingBackends).toEqual([])
+  })
+
+  it("lists the live leases of a revoked token's owner, and no others", async () => {
+    const { token, secret } = (await bench.call('POST', '/v1/tokens', { name: 'ana', role: 'user' })).body
+    const create = async (slug) => (await bench.call('POST', '/v1/leases', { slug }, { token: secret })).body.lease
+    await Promise.all([create('live'), bench.lease({ slug: 'of-another' })])
+    await bench.call('POST', `/v1/leases/${(await create('ended')).id}/release`, {})
+    expect((await bench.call('DELETE', `/v1/tokens/${token.id}`)).body.liveLeases).toMatchObject([{ slug: 'live' }])
+  })
+
+  it('names the lease in the Slack messages about its hold', async () => {
+    await bench.lease({ slug: 'web-1' })
+    const { hold } = (await bench.call('POST', '/v1/holds', { targetType: 'lease', targetID: 'web-1', reason: 'debugging' })).body
+    await bench.call('DELETE', `/v1/holds/${hold.id}`)
+    const texts = (await get('events?code=hold.*')).events.map((event) => JSON.parse(slackBody({ ...event, url: '' })).text)
+    expect(texts).toEqual(['[lease web-1] Hold added: debugging', '[lease web-1] Hold removed'])
   })
 
   it("counts leases and deletions by hour, in the token's project only", async () => {

@@ -59,6 +59,7 @@ describe('/openapi.json', () => {
         'GET /v1/events',
         'GET /v1/findings/{id}',
         'GET /v1/activity',
+        'GET /v1/review',
         'GET /v1/costs',
         'GET /v1/machines',
         'GET /v1/usage',

@@ -68,8 +68,8 @@ describe('sweep, orphans, sweeps and explain', () => {
     }, 'it failed')
     const id = removal?.id ?? ''
     const { out } = await box.run(['removals'])
-    expect(out).toMatch(/^ID +STATE +NAME +OWNER +CAUSE +SINCE +REMAINING +REASON +NEXT STEP/m)
-    expect(out).toMatch(new RegExp(`^${id} .*wet-heron.*released.*HTTP 500.* at 20`, 'm'))
+    expect(out).toMatch(/^ID +STATE +NAME +LEASE +OWNER +CAUSE +SINCE +REMAINING +REASON +NEXT STEP/m)
+    expect(out).toMatch(new RegExp(`^${id} .*wet-heron \\(lh_.*released.*HTTP 500.* at 20`, 'm'))
     expect((await box.run(['removals', '--stuck'])).err).toContain('1 open removal in total')
     const shown = await box.run(['removal', 'show', id])
     expect(shown.out).toContain(`fingerprint  ${removal?.fingerprint}`)

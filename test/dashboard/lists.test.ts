@@ -96,6 +96,6 @@ browserSuite('the dashboard', () => {
     await page.getByText('No lease matches').waitFor()
     const answers = await Promise.all(responses.filter((one) => one.url().includes('/v1/')).map((one) => one.text()))
     const leases = answers.map((text) => JSON.parse(text).leases?.length ?? 0)
-    expect([newest.length, Math.max(...leases), Math.max(...answers.map(({ length }) => length)) < 100_000]).toEqual([50, 50, true])
+    expect([newest.length, Math.max(...leases), Math.max(...answers.map(({ length }) => length)) < 150_000]).toEqual([50, 50, true])
   })
 })

@@ -133,19 +133,73 @@ browserSuite('the dashboard', () => {
     await page.getByLabel('Or paste a token').waitFor()
   })
 
-  it('gives no deletion time for orphans while the holds cannot be read', async () => {
+  const rowsOf = (page, name) =>
+    page
+      .locator('section', { has: page.getByRole('heading', { name, exact: true }) })
+      .locator('tbody tr')
+      .allInnerTexts()
+
+  it('answers on its first screen what costs most, what needs review and what is deleted next', async () => {
+    const { lease } = await stage.ask('/v1/leases', { backend: 'cloud', slug: 'short', ttlSeconds: 900, idleTimeoutSeconds: 900 })
     const { page } = await signIn()
-    const column = page.getByRole('columnheader', { name: 'Deletion' })
-    await column.waitFor()
-    await page.route('**/holds', (call) => call.fulfill({ status: 500, json: { error: 'internal', message: 'holds are unreadable' } }))
+    await expect.poll(async () => (await rowsOf(page, 'Next deletions'))[0]).toMatch(/short\s+admin\s+in 1\d min\s+expiry/)
+    await expect.poll(async () => (await rowsOf(page, 'Most expensive machines'))[0]).toMatch(/model-eval.*admin\s+\$3\.06/s)
+    await expect
+      .poll(() => rowsOf(page, 'Needs review'))
+      .toEqual([expect.stringMatching(/plan waiting.*deploy-test.*\$0\.50/s), expect.stringMatching(/gpu-bench \(i-\w+\).*unknown/s)])
+    const card = await page.locator('section', { hasText: 'Next deletions' }).boundingBox()
+    expect([(await rowsOf(page, 'Next deletions')).length, card.y + card.height < 800]).toEqual([5, true])
+
+    await stage.ask('/v1/holds', { targetType: 'lease', targetID: 'short', reason: 'a crash' })
     await page.reload()
-    await page.getByText(/holds are unreadable/i).waitFor()
-    expect(await column.count()).toBe(0)
+    await expect.poll(async () => (await rowsOf(page, 'Next deletions')).map((row) => row.includes('short'))).toEqual(Array(5).fill(false))
+    await go(page, 'leases')
+    await page.getByRole('row', { name: /short.*active, held.*Not scheduled.*blocked by: hold/ }).waitFor()
+    await page.getByRole('row', { name: /nightly-load.* active ci.*by expiry, unless renewed/ }).waitFor()
+    await go(page, 'review')
+    await expect.poll(async () => (await rowsOf(page, 'Holds')).join()).toMatch(/short\s+lh_/)
+    await go(page, `leases/${lease.id}`)
+    await page.getByRole('heading', { name: 'short active, held' }).waitFor()
+    await stage.run('hold', 'remove', 'short')
+    await stage.ask(`/v1/leases/${lease.id}/release`, {})
+  })
+
+  it('puts a failing account and a freeze first, and shows one forecast for an orphan on every page', async () => {
+    const cloud = openCloud(`${stage.settings.LEASEHOLD_DATA}/simulated.db`)
+    onTestFinished(() => cloud.close())
+    cloud.addFault({ operation: 'list', effect: 'error-before', count: null, lengthMs: null, page: null, location: null, kind: null })
+    await stage.ask('/v1/sweeps', { backend: 'cloud' })
+    const { page } = await signIn()
+    expect((await stage.run('status')).out).toMatch(/failing +sweeps of backend default\/cloud, first failure .*internal error/)
+    await page.getByText(/account of backend cloud is failing.*First failure: .*internal error/).waitFor()
+    const deletions = async (address) => {
+      await go(page, address)
+      await page
+        .getByRole('heading', { name: address.split('?')[0] || 'overview' })
+        .first()
+        .waitFor()
+      const cell = page.getByRole('row', { name: /migration-check/ }).locator('[data-label=Deletion]')
+      return (await cell.innerText()).replace(/^in .*/, 'in')
+    }
+    const shown = [await deletions(''), await deletions('review'), await deletions('machines?kind=orphan')]
+    expect(shown).toEqual(Array(3).fill('in\nby its backstop\notherwise blocked by: approval'))
+
+    await stage.ask('/v1/freezes', { reason: 'outage' })
+    await go(page, '')
+    await page.getByText(/admin froze deletions everywhere (now|.* ago): outage/).waitFor()
+    await page.getByText('No deletion is scheduled').waitFor()
+    expect(await checkLooks(page, 'bad-day')).toEqual([])
+    await stage.run('freeze', '--lift')
+    cloud.clearFaults()
+    await stage.ask('/v1/sweeps', { backend: 'cloud' })
+    await page.getByText('is failing').waitFor({ state: 'hidden' })
   })
 
   it('explains an orphan, holds it, lifts the hold, approves the plan and shows the receipt', async () => {
     const { page } = await signIn()
-    await page.getByRole('link', { name: 'deploy-test' }).click()
+    const asked = page.waitForRequest(/\/explain\/fd_/)
+    await page.locator('section', { hasText: 'Open the plan' }).getByRole('link', { name: 'deploy-test' }).click()
+    await asked
     await page.getByText('Evidence', { exact: true }).click()
     await page.getByText(/Ownership of machine .* is verified/).waitFor()
     const orphan = new URL(page.url()).hash.slice(2)
@@ -186,7 +240,9 @@ browserSuite('the dashboard', () => {
     await expect.poll(() => rows.last().innerText()).toContain('model-eval')
     await go(page, 'events')
     await page.getByLabel('Subject').selectOption('Holds and freezes')
-    await expect.poll(async () => (await rows.allInnerTexts()).map((text) => text.includes('Hold '))).toEqual([true, true, true, true])
+    await expect
+      .poll(async () => (await rows.allInnerTexts()).map((text) => text.includes('Hold ')))
+      .toEqual([...Array(2).fill(true), false, false, ...Array(4).fill(true)])
     await go(page, 'applications')
     await page.getByRole('row', { name: /shop.*synced/ }).waitFor()
   })
@@ -255,6 +311,11 @@ browserSuite('the dashboard', () => {
     expect(cloud.get(disk.id)).toBeNull()
   })
 
+  it("lists an owner's live leases when their token is revoked", async () => {
+    const { id } = (await stage.ask('/v1/tokens')).tokens.find(({ name }) => name === 'ana')
+    expect((await stage.run('admin', 'token', 'revoke', id)).out).toMatch(/Owner ana still has 2 live leases.*debug-flaky-test.*gpu-bench/s)
+  })
+
   it('continues at the address that was asked for after sign-in by link', async () => {
     const { page } = await open(`http://127.0.0.1:${stage.port}/#/fleets`)
     await page.getByLabel('Or paste a token').waitFor()
@@ -267,7 +328,7 @@ browserSuite('the dashboard', () => {
     const { id } = await first('findings?code=contradiction&state=open')
     await go(page, 'review')
     await confirm(page, 'Freeze all deletions', 'incident')
-    await page.getByText('froze deletions everywhere: incident').waitFor()
+    await page.getByText(/froze deletions everywhere .*: incident/).waitFor()
     await confirm(page, 'Lift freeze, resume deletions', 'over')
     await go(page, `findings/${id}`)
     await confirm(page, 'Resolve, delete nothing', 'a known copy')

@@ -102,7 +102,7 @@ export const LiftHold = ({ hold }: { hold: HoldView }): JSX.Element => (
     label="Lift hold, allow deletion"
     role="operator"
     deletes
-    effect={`${hold.targetID} is no longer protected by this hold. If it is an orphan or its lease has ended, it can be deleted at once.`}
+    effect={`${hold.targetName ?? hold.targetID} is no longer protected by this hold. If it is an orphan or its lease has ended, it can be deleted at once.`}
     send={async (reason) => void (await call('DELETE', at`/holds/${hold.id}`, { reason }))}
   />
 )

@@ -23,12 +23,25 @@ export const Time = ({ at }: { at: string | null | undefined }): JSX.Element => 
 const tones: Record<string, RegExp> = {
   good: /^(active|ready|leased|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|started|unchanged|create|worked)$/,
   busy: /^(provisioning|being deleted|progressing|pending|removing|verifying|draining|open|install|upgrade|update|report|settling|quarantine)$/,
-  warn: /^(warning|waiting|outdated|replacing|set-aside|held|retained|orphaned|untracked|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|delete)$/,
+  warn: /^((active|leased), .*|warning|waiting|outdated|replacing|set-aside|held|retained|orphaned|untracked|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|delete)$/,
   bad: /^(error|failed|denied|degraded|missing|stuck|stopped|gave-up|refused|broken|contradiction|removal-.*|unexplained-absence)$/,
 }
 
 export const Badge = ({ text }: { text: string }): JSX.Element => (
   <span class={`badge ${Object.keys(tones).find((tone) => tones[tone]?.test(text)) ?? ''}`}>{words(text)}</span>
+)
+
+/** @param more how many others are left out */
+export const Links = ({ to, more = 0 }: { to: readonly { name: string; href: string }[]; more?: number }): JSX.Element => (
+  <>
+    {to.map(({ name, href }, index) => (
+      <>
+        {index > 0 && ', '}
+        <a href={href}>{name}</a>
+      </>
+    ))}
+    {more > 0 && ` and ${more.toLocaleString('en')} more`}
+  </>
 )
 
 interface PageProps extends Children {

@@ -63,7 +63,7 @@ export const machine = closed({
   createdAt: time(),
   price: price(),
 })
-export const machineSort = oneOf(['cost', 'name', 'kind', 'owner', 'backend', 'created'])
+export const machineSort = oneOf(['cost', 'name', 'kind', 'owner', 'backend', 'created', 'end'])
 export const costs = closed({
   leases: described(closed(total), 'Live leases.'),
   orphans: described(closed(total), 'Open orphans.'),
@@ -93,7 +93,8 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
       schema: {
         operationId: 'listMachines',
         summary: 'List the running machines',
-        description: 'Every machine that `costs.running` counts. Amounts are sorted without regard to their currency.',
+        description:
+          'Every machine that `costs.running` counts. Amounts are sorted without regard to their currency. `sort=end` orders by `forecast.deletion`, and compares ten times `limit` machines, at least 100 and at most 500; the others follow by kind in turn.',
         tags,
         querystring: closed({
           project: may(text({ minLength: 1 })),

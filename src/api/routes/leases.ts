@@ -22,6 +22,7 @@ import {
 import { accessIfStopped } from '../../engine/leases/stopped.ts'
 import { inHaste } from '../../lib/turns.ts'
 import { cappedFields } from '../../model/lease/clocks.ts'
+import { withLeaseForecasts } from '../../engine/explain/list-forecasts.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isCleaningUp } from '../../model/removal/state.ts'
@@ -193,12 +194,12 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       },
     },
     async (request) => {
-      const { fields, limit = defaultLimit, ...filter } = request.query
+      const { fields, forecast, limit = defaultLimit, ...filter } = request.query
       const input = { ...filter, limit }
       const leases = await (fields?.length
         ? listLeaseFields(context, request.actor, input, fields)
         : listLeases(context, request.actor, input))
-      return { leases, unknown: countUnknown(leases) }
+      return { leases: forecast ? await withLeaseForecasts(context, request.actor, leases) : leases, unknown: countUnknown(leases) }
     },
   )
 

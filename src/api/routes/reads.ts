@@ -2,7 +2,9 @@
 import { Type } from 'typebox'
 import { createFeedWatch, getInstance, listFindings, listInstances, readFeed } from '../../engine/admin/index.ts'
 import { readActivity } from '../../engine/admin/health/activity.ts'
+import { readReviewGroups } from '../../engine/admin/health/review-groups.ts'
 import { getFinding } from '../../engine/admin/sweeps/findings.ts'
+import { withOrphanForecasts } from '../../engine/explain/list-forecasts.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
@@ -13,6 +15,7 @@ import {
   countUnknown,
   defaultLimit,
   expected,
+  flag,
   limit,
   may,
   nothing,
@@ -25,6 +28,7 @@ import {
   unknownCount,
   whole,
 } from '../schemas/kinds.ts'
+import { reviewGroup } from '../schemas/status.ts'
 import { findingFilters } from '../schemas/sweeps.ts'
 import { Event, Finding, Instance, instanceStates } from '../schemas/views.ts'
 
@@ -109,16 +113,41 @@ export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
         operationId: 'listFindings',
         summary: 'List findings, last seen first',
         tags,
-        querystring: closed({ state: may(oneOf(['open', 'resolved'])), ...findingFilters, ...reportFilters, project, limit: limit() }),
+        querystring: closed({
+          state: may(oneOf(['open', 'resolved'])),
+          ...findingFilters,
+          ...reportFilters,
+          project,
+          forecast: may(flag({ description: 'Add the forecasts of orphans, from the records alone.' })),
+          limit: limit(),
+        }),
         response: answers({
           200: answer('Findings that are waiting or need manual review.', { findings: Type.Array(ref(Finding)), unknown: unknownCount() }),
         }),
       },
     },
     async (request) => {
-      const findings = await listFindings(context, request.actor, { ...request.query, limit: request.query.limit ?? defaultLimit })
-      return { findings, unknown: countUnknown(findings) }
+      const { forecast, ...query } = request.query
+      const findings = await listFindings(context, request.actor, { limit: defaultLimit, ...query })
+      return {
+        findings: forecast ? await withOrphanForecasts(context, request.actor, findings) : findings,
+        unknown: countUnknown(findings),
+      }
     },
+  )
+
+  app.get(
+    '/v1/review',
+    {
+      schema: {
+        operationId: 'getReview',
+        summary: 'List what needs review, most expensive first',
+        tags,
+        querystring: nothing,
+        response: answers({ 200: answer('The findings that `status.review` counts.', { groups: Type.Array(reviewGroup) }) }),
+      },
+    },
+    async ({ actor }) => ({ groups: await readReviewGroups(context, actor) }),
   )
 
   app.get(

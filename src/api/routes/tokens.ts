@@ -1,12 +1,16 @@
 /** Tokens: made, listed, revoked. */
 import { Type } from 'typebox'
+import { liveLeasesOf } from '../../engine/admin/access/tokens.ts'
 import { createToken, listTokens, revokeToken } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byId, ofProject, tokenBody } from '../schemas/admin.ts'
-import { answer, may, nothing, ref, text, withoutNulls } from '../schemas/kinds.ts'
+import { answer, may, nothing, ref, text, time, withoutNulls } from '../schemas/kinds.ts'
 import { Token } from '../schemas/views.ts'
 
 const tags = ['tokens']
+const liveLeases = Type.Array(Type.Object({ id: text(), slug: text(), project: text(), expiresAt: time() }), {
+  description: "The live leases of the token's owner, in the token's projects. Revoking a token ends no lease.",
+})
 
 export const tokenRoutes = (app: Api, { context, forgetTokens }: Wiring): void => {
   app.get(
@@ -57,13 +61,13 @@ export const tokenRoutes = (app: Api, { context, forgetTokens }: Wiring): void =
         tags,
         params: byId,
         querystring: nothing,
-        response: answers({ 200: answer('The revoked token.', { token: ref(Token) }) }),
+        response: answers({ 200: answer('The revoked token.', { token: ref(Token), liveLeases: may(liveLeases) }) }),
       },
     },
     async (request) => {
       const token = await revokeToken(context, request.actor, request.params.id)
       forgetTokens()
-      return { token }
+      return { token, liveLeases: await liveLeasesOf(context, token) }
     },
   )
 }

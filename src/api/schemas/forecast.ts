@@ -1,7 +1,7 @@
 /** What will end a resource, as `explain`, `machines` and prune report it. */
 import { Type } from 'typebox'
 import { blockKinds, enders, standings } from '../../model/explain/forecast.ts'
-import { component, oneOf, text, textOrNull, timeOrNull } from './kinds.ts'
+import { component, described, may, oneOf, orNull, text, textOrNull, time, timeOrNull } from './kinds.ts'
 
 const codes = (values: readonly string[]): string => `${[...new Set(values)].map((code) => `\`${code}\``).join(', ')}. More may be added.`
 const list = (description: string) => Type.Array(text(), { description })
@@ -23,11 +23,20 @@ const end = Type.Object({
   blockedBy: Type.Array(block),
 })
 
+const deletion = Type.Object({
+  at: time({ description: 'It does not begin before this time.' }),
+  by: text({ description: 'As in `ends`.' }),
+  reason: text({ description: 'For display only.' }),
+})
+
 export const Forecast = component(
   'Forecast',
   {
     summary: list('The forecast in sentences, for display only.'),
     brief: text({ description: 'The first end in a few words, for display only.' }),
+    deletion: may(
+      described(orNull(deletion), 'The first deletion that has a time and depends on no person or repair; null if there is none.'),
+    ),
     ends: Type.Array(end, { description: 'The first end comes first.' }),
     standing: textOrNull({ description: `Why Leasehold has no deletion scheduled: ${codes(standings)}` }),
     remaining: list('If the machine is gone: the resources that the forecast is about.'),

@@ -3,6 +3,7 @@ import { Type, type Static } from 'typebox'
 import { type Services, servicesSchema } from '../../model/provision/services.ts'
 import { leaseStates, type Access as AccessView } from '../../model/wire/index.ts'
 import { price } from './cost.ts'
+import { Forecast } from './forecast.ts'
 import {
   answer,
   closed,
@@ -159,6 +160,7 @@ export const Lease = component(
       description: 'When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be.',
     }),
     machineType: may(text({ description: 'The type that the machine has, on a provider with types.' })),
+    forecast: may(described(ref(Forecast), 'Only in a list with `forecast=true`, for a lease whose machine runs.')),
     spotFallback: may(
       flag({ description: 'Present only if spot was requested, and the machine is on demand because spot capacity or quota ran out.' }),
     ),
@@ -343,6 +345,7 @@ export const leaseQuery = closed({
   ...reportFilters,
   reuse: may(text({ minLength: 1, description: 'Only the lease that has this reuse name for the caller.' })),
   withBox: may(flag({ description: 'Only live leases, and ended ones whose box is retained, held or still being deleted.' })),
+  forecast: may(flag({ description: 'Add forecasts, from the records alone.' })),
   mine: may(flag({ description: 'Only the leases that the caller owns.' })),
   search: may(text({ minLength: 1, maxLength: 100, description: 'Text that the id, slug or owner contains, in any case.' })),
   fields: may(

@@ -61,6 +61,11 @@ export const Plan = component(
     removals: Type.Array(ref(PlannedRemoval)),
     pending: Type.Array(text(), { description: 'Targets that have not been started or dropped yet.' }),
     dropped: Type.Array(text(), { description: 'Targets that changed, or were blocked by a hold, before their removal started.' }),
+    heldNow: may(
+      Type.Array(text(), {
+        description: 'Only when one waiting plan is read: the targets that a hold covers now, which an approval does not delete.',
+      }),
+    ),
     held: Type.Array(Type.Object({ target: text(), by: text() }), {
       description: 'The dropped targets that a hold blocked, each with its hold.',
     }),

@@ -57,6 +57,7 @@ export const Removal = component(
     ref: text(),
     instanceID: text(),
     leaseID: textOrNull(),
+    leaseSlug: may(text()),
     owner: textOrNull({ description: 'The owner of the lease.' }),
     ownerName: ownerName(),
     cause: text(),

@@ -1,8 +1,8 @@
 /** The coordinator's status and its diagnostic checks. */
 import { Type } from 'typebox'
-import { money, running } from './cost.ts'
+import { money, running, sums } from './cost.ts'
 import { Stop } from './installation.ts'
-import { component, described, flag, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
+import { component, described, flag, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 import { Freeze } from './views.ts'
 
 export const Replica = component(
@@ -74,6 +74,7 @@ export const Trouble = component(
     state: oneOf(['preparing', 'removing', 'verifying', 'gone', 'gave-up', 'closed']),
     failures: whole({ description: 'Consecutive failures.' }),
     error: textOrNull(),
+    since: may(time({ description: 'Its first failure, or else when it was ordered.' })),
     retryAt: timeOrNull({ description: 'Null if it is not retried automatically.' }),
   },
   'A removal that is failing or has exhausted its retries.',
@@ -97,6 +98,28 @@ const ReviewQueue = Type.Object(
   },
   { description: 'What waits for an operator.' },
 )
+export const reviewGroup = Type.Object(
+  {
+    code: text(),
+    message: text({ description: "The findings' message or, if theirs differ, the meaning of the code." }),
+    findings: whole(),
+    since: time({ description: 'When the oldest was first seen.' }),
+    perHour: described(sums, 'The known cost of their machines.'),
+    planID: textOrNull({ description: 'The plan that needs approval.' }),
+    subjects: Type.Array(Type.Object({ findingID: text(), name: text() }), {
+      description: "The three most expensive. A plan's subjects are the orphans that it deletes.",
+    }),
+    moreSubjects: whole(),
+  },
+  { description: 'Open findings with the same code and reason. Each plan is a group of its own.' },
+)
+export const failingBackend = Type.Object({
+  project: text(),
+  backend: text(),
+  scope: textOrNull({ description: 'Null if its account was never read.' }),
+  error: text(),
+  since: time({ description: 'When the first of its consecutive failed or incomplete listings began.' }),
+})
 export const Status = component(
   'Status',
   {
@@ -114,6 +137,7 @@ export const Status = component(
     circuits: Type.Array(ref(Circuit), {
       description: 'Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while.',
     }),
+    failingBackends: may(Type.Array(failingBackend, { description: 'Backends whose last sweep could not list all of their account.' })),
     budgets: Type.Array(ref(Budget), { description: 'Only accounts limited by a setting or by their provider.' }),
     waiting: described(
       Type.Object({ creates: whole(), removals: whole(), sweeps: whole() }),

@@ -4,6 +4,7 @@ import { Type } from 'typebox'
 import { leaseStates, roles, type ErrorAnswer as ErrorView } from '../../model/wire/index.ts'
 import { errorCodes } from '../../model/errors.ts'
 import { money, price } from './cost.ts'
+import { Forecast } from './forecast.ts'
 import {
   anything,
   component,
@@ -141,6 +142,7 @@ export const Finding = component(
     timesSeen: whole(),
     resolvedAt: timeOrNull(),
     review: Review,
+    forecast: may(described(ref(Forecast), 'Only in a list with `forecast=true`, for open `orphan` and `protected` findings.')),
     unknown: unknowns(),
   },
   'An observed condition that is waiting or needs manual review.',
@@ -250,6 +252,7 @@ export const Hold = component(
     id: text(),
     targetType: oneOf(targetTypes),
     targetID: text(),
+    targetName: may(text({ description: "The lease's slug or the machine's name, if the records have one." })),
     project: textOrNull(),
     reason: text(),
     createdBy: text(),

@@ -1,26 +1,14 @@
 /** Lists the running machines, each under a name that resolves to it. */
 import { iso } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
-import { forecastOf, type Outlook } from '../../model/explain/forecast.ts'
-import { forecastView } from '../../model/explain/forecast-text.ts'
-import { isLive } from '../../model/lease/index.ts'
-import { blockedBy } from '../../model/removal/blocks.ts'
-import type { ForecastView, MachineView } from '../../model/wire/index.ts'
-import { rowsIn } from '../../store/bulk.ts'
-import { readObstacles } from '../../store/obstacles.ts'
+import type { MachineView } from '../../model/wire/index.ts'
 import { withOwnerNames } from '../../store/owner-names.ts'
-import { listMachineRows, type MachineFilter, type MachineRow } from '../../store/running.ts'
+import { listMachineRows, matchingSums, type MachineFilter, type MachineRow } from '../../store/running.ts'
 import { existingBearers } from '../../store/slugs.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { loadWatched, type Watched } from '../groups/watched.ts'
-import { hasCode } from '../leases/named-boxes.ts'
 import { requireKnown } from '../reports/validate-filters.ts'
-import { liveOutlook } from './conclude.ts'
-import { explainNamed } from './index.ts'
-import { resolveKey } from './resolve.ts'
-import { backstopOf, hasAccountProblem } from './scene.ts'
-import { sharingReads } from './shared-reads.ts'
+import { withMachineForecasts, type ForecastRow } from './list-forecasts.ts'
 
 /** The ids of the live leases whose slug no other machine has had, so that every command resolves it to them. */
 const soleBearers = async (
@@ -35,56 +23,24 @@ const soleBearers = async (
   return new Set(bearers.filter(({ slug, box }) => box === 'live' && bySlug.get(slug)?.length === 1).map(({ id }) => id))
 }
 
-const loadMachines = async (context: EngineContext, rows: readonly MachineRow[], now: number): Promise<Watched[]> => {
-  const ids = rows.map((row) => row.attempt_id)
-  if (ids.length === 0) return []
-  return loadWatched(context, await context.store.read((session) => rowsIn(session, 'attempts', 'id', ids)), now)
-}
+type ReadPage = (page: Pick<MachineFilter, 'offset' | 'limit'>) => Promise<ForecastRow[]>
 
-/** Most machines have a live lease and nothing that keeps them, so their outlooks are read together. By attempt id. */
-const plainOutlooks = async (context: EngineContext, rows: readonly MachineRow[], now: number): Promise<Map<string, Outlook>> => {
-  const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
-  const leased = rows.filter(({ kind }) => kind === 'lease')
-  const outlooks = new Map<string, Outlook>()
-  const reported = await context.store.read(({ db }) =>
-    db.selectFrom('findings').select('target_id').where('state', '=', 'open').where('code', 'in', ['not-seen', 'backstop-lost']).execute(),
-  )
-  const reportedIds = new Set(reported.map((row) => row.target_id))
-  const troubled = new Map<string, boolean>()
-  for (const machine of await loadMachines(context, leased, now)) {
-    const { attempt, instance, lease, provider, target } = machine
-    if (!lease || !isLive(lease.state) || instance?.state !== 'busy' || instance.not_found_since !== null) continue
-    if (blockedBy(target, holds, frozenScopes) !== null || reportedIds.has(instance.id)) continue
-    const account = `${attempt.project}/${attempt.backend} ${attempt.scope}`
-    if (!troubled.has(account))
-      troubled.set(account, await context.store.read((session) => hasAccountProblem(session, provider.name, attempt, now)))
-    if (troubled.get(account)) continue
-    const backstop = backstopOf(provider, machine, now)
-    outlooks.set(attempt.id, { ...liveOutlook(lease, provider), backstop: backstop && { ...backstop, isPostponed: false } })
-  }
-  return outlooks
-}
+/** How many machines a list by end compares. A forecast can take many reads, so a short page compares fewer. */
+const comparedFor = (limit: number): number => Math.min(500, Math.max(100, limit * 10))
 
-/** What `explain` would say from the records alone, in the order of the rows. */
-const forecastsOf = async (context: EngineContext, actor: Actor, rows: readonly MachineRow[], now: number): Promise<ForecastView[]> => {
-  const plain = await plainOutlooks(context, rows, now)
-  return context.store.read(async (own) => {
-    const session = sharingReads(own)
-    const explainedOutlook = async (row: MachineRow): Promise<Outlook | undefined> => {
-      const named = await resolveKey(session, actor, row.stray_key ?? row.subject, now).catch((error: unknown) => {
-        // Two accounts have a machine of that name.
-        if (hasCode(error, 'bad_request')) return resolveKey(session, actor, row.attempt_id, now)
-        throw error
-      })
-      return (await explainNamed(session, context, actor, named, now))?.outlook
-    }
-    const forecasts: ForecastView[] = []
-    for (const row of rows) {
-      const outlook = plain.get(row.attempt_id) ?? (await explainedOutlook(row))
-      forecasts.push(forecastView(forecastOf(outlook ?? { next: [] }), now))
-    }
-    return forecasts
-  })
+/** The order is: the compared machines that have a deletion time, all that were not compared, then the compared ones without a time. */
+const pageByEnd = async (read: ReadPage, count: () => Promise<number>, { offset, limit, order }: MachineFilter): Promise<ForecastRow[]> => {
+  const compared = await read({ offset: 0, limit: comparedFor(limit) })
+  const timeOf = ({ forecast }: ForecastRow): number => Date.parse(forecast.deletion?.at ?? '')
+  const direction = order === 'asc' ? 1 : -1
+  const timed = compared.filter(({ forecast }) => forecast.deletion).toSorted((a, b) => direction * (timeOf(a) - timeOf(b)))
+  const untimed = compared.filter(({ forecast }) => !forecast.deletion)
+  const page = timed.slice(offset, offset + limit)
+  if (page.length === limit) return page
+  const others = Math.max(0, (await count()) - compared.length)
+  const skipped = Math.max(0, offset - timed.length)
+  if (skipped < others) page.push(...(await read({ offset: compared.length + skipped, limit: limit - page.length })))
+  return [...page, ...untimed.slice(Math.max(0, skipped - others))].slice(0, limit)
 }
 
 /** The machines that `costs.running` counts. @throws LeaseholdError forbidden, not_found */
@@ -94,17 +50,23 @@ export const listMachines = async (
   { project, ...filter }: MachineFilter & { project?: string },
 ): Promise<MachineView[]> => {
   requireFull(actor)
-  const rows = await context.store.read(async (session) =>
-    withOwnerNames(session, await listMachineRows(session, await requireKnown(context, session, actor, { project }), filter)),
-  )
-  const now = await context.store.now()
-  const sole = await soleBearers(context, actor, rows, now)
-  const forecasts = await forecastsOf(context, actor, rows, now)
-  return rows.map((row, at) => ({
+  const { store } = context
+  const known = await store.read((session) => requireKnown(context, session, actor, { project }))
+  const read: ReadPage = async (page) =>
+    withMachineForecasts(context, actor, await store.read((session) => listMachineRows(session, known, { ...filter, ...page })))
+  const count = async (): Promise<number> => {
+    const sums = await store.read((session) => matchingSums(session, known, filter))
+    return sums.reduce((all, sum) => all + sum.count, 0)
+  }
+  const page = await (filter.sort === 'end' ? pageByEnd(read, count, filter) : read(filter))
+  const rows = await store.read((session) => withOwnerNames(session, page))
+  const sole = await soleBearers(context, actor, rows, await store.now())
+  return rows.map((row) => ({
     kind: row.kind,
     name: row.stray_key ?? (sole.has(row.subject) ? row.name : row.subject),
     title: row.name,
-    ...(forecasts[at] && { endedBy: forecasts[at].brief, forecast: forecasts[at] }),
+    endedBy: row.forecast.brief,
+    forecast: row.forecast,
     project: row.project,
     owner: row.owner,
     ...(row.ownerName ? { ownerName: row.ownerName } : {}),

@@ -2,7 +2,7 @@
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { shortPlanId } from '../sweep/limits.ts'
 import type { ForecastView } from '../wire/forecast.ts'
-import type { Blocker, Condition, End, Forecast, Standing } from './forecast.ts'
+import { scheduledDeletion, type Blocker, type Condition, type End, type Forecast, type Standing } from './forecast.ts'
 
 const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
 
@@ -259,9 +259,23 @@ const briefText = ({ ends, standing, blockedBy, next }: Forecast, now: number): 
   return `${name} ${isExact ? 'at' : 'from'} ${iso(end.earliest)}`
 }
 
+const deletionReason = ({ by, condition, dueAt, earliest, renewableUntil }: End): string => {
+  if (condition === 'retry-succeeds') return 'a retry of its failed deletion'
+  if (earliest !== dueAt) return `${enderNames[by]}, after its hold ends`
+  if (renewableUntil !== null && renewableUntil > dueAt) return `${enderNames[by]}, unless renewed`
+  return enderNames[by]
+}
+
+const deletionView = (forecast: Forecast): NonNullable<ForecastView['deletion']> | null => {
+  const end = scheduledDeletion(forecast)
+  if (end?.earliest == null) return null
+  return { at: iso(end.earliest), by: end.by, reason: deletionReason(end) }
+}
+
 export const forecastView = (forecast: Forecast, now: number): ForecastView => ({
   summary: forecastText(forecast, now),
   brief: briefText(forecast, now),
+  deletion: deletionView(forecast),
   ends: forecast.ends.map(({ by, action, condition, earliest, latest, renewableUntil, blockedBy }) => ({
     by,
     action,

@@ -279,3 +279,31 @@ export const forecastOf = (outlook: Outlook): Forecast => {
     next: nextOf(outlook, ends),
   }
 }
+
+/** Under these conditions, a deletion needs only time to pass. The others wait for an event that may never come. */
+const scheduledConditions: ReadonlySet<Condition> = new Set([
+  'not-renewed',
+  'still-attached',
+  'ordered',
+  'under-way',
+  'call-sent',
+  'retry-succeeds',
+  'disks-wait-ends',
+  'unchanged',
+  'quarantine-ends',
+  'fleet-surplus',
+  'fleet-old',
+  'fleet-deleted',
+  'still-undeclared',
+  'prune-continues',
+  'still-running',
+  'block-ended',
+  'box-expired',
+])
+
+/** The first deletion that has a time and depends on no person or repair. */
+export const scheduledDeletion = ({ ends }: Forecast): End | undefined =>
+  ends.find(
+    ({ action, condition, earliest, dependsOn }) =>
+      action === 'delete' && earliest !== null && dependsOn === null && scheduledConditions.has(condition),
+  )

@@ -108,7 +108,7 @@ const orphanOutlook = (input: ExplainInput, quarantine: Quarantine | null, from:
   // A failed listing may succeed next time, so it only withdraws the latest time.
   if (sweeps?.problems.length)
     return {
-      causes: [exceedsLimits ? { ...cause, condition: 'within-limits' } : cause],
+      causes: [{ ...cause, condition: exceedsLimits ? 'within-limits' : cause.condition, dependsOn: 'its account problem is fixed' }],
       notes: ['That needs a complete sweep, after the problem below is fixed.'],
       next: fixListing(sweeps.problems),
     }

@@ -1,5 +1,6 @@
 /** The message format for each kind of receiver. */
 import type { EventView } from '../wire/index.ts'
+import { namedMessage } from './subject.ts'
 
 /** What an operator needs in order to decide about an orphan. */
 export interface OrphanNews {
@@ -36,10 +37,10 @@ const escaped = (text: string): string => text.replaceAll('&', '&amp;').replaceA
 
 const plain = (text: string): object => ({ type: 'plain_text', text: text.slice(0, 2900).toWellFormed(), emoji: false })
 
-const slackBlocks = ({ message, code, project, url, orphan, digest }: Notification): object[] => {
+const slackBlocks = ({ message, targets, code, project, url, orphan, digest }: Notification): object[] => {
   const links = [...(orphan ? [`<${escaped(orphan.holdUrl)}|Hold this machine>`] : []), `<${escaped(url)}|Open in Leasehold>`]
   return [
-    { type: 'section', text: plain([message, ...(orphan ? orphanLines(orphan) : [])].join('\n')) },
+    { type: 'section', text: plain([namedMessage({ message, targets }), ...(orphan ? orphanLines(orphan) : [])].join('\n')) },
     {
       type: 'context',
       elements: [{ type: 'mrkdwn', text: links.join(' · '), verbatim: true }, plain(project ? `${code} in ${project}` : code)],
@@ -51,7 +52,7 @@ const slackBlocks = ({ message, code, project, url, orphan, digest }: Notificati
 
 /** Names and reasons go only into `plain_text` blocks, which Slack does not format, and into the escaped fallback text. */
 export const slackBody = (notification: Notification): string =>
-  JSON.stringify({ text: escaped(notification.message), mrkdwn: false, unfurl_links: false, blocks: slackBlocks(notification) })
+  JSON.stringify({ text: escaped(namedMessage(notification)), mrkdwn: false, unfurl_links: false, blocks: slackBlocks(notification) })
 
 /** Reports about one subject become one Sentry issue. */
 export const sentryEvent = ({ id, at, code, level, message, project, targets, url, orphan }: Notification) => ({
@@ -60,7 +61,7 @@ export const sentryEvent = ({ id, at, code, level, message, project, targets, ur
   platform: 'other',
   logger: 'leasehold',
   level,
-  message: orphan ? [message, ...orphanLines(orphan)].join('\n') : message,
+  message: [namedMessage({ message, targets }), ...(orphan ? orphanLines(orphan) : [])].join('\n'),
   fingerprint: targets[0]?.type === 'finding' ? [targets[0].id] : [code, targets[0]?.id ?? ''],
   tags: { code, ...(project === null ? {} : { project }) },
   extra: { url, targets, ...orphan },

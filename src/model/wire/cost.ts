@@ -23,7 +23,7 @@ export interface CostTotal {
 /** Why a machine exists. `held`: a hold or freeze blocks its deletion. `deleting`: its deletion is unfinished for another reason. */
 export type MachineKind = 'lease' | 'retained' | 'held' | 'deleting' | 'pool' | 'host' | 'orphan'
 
-export type MachineSort = 'cost' | 'name' | 'kind' | 'owner' | 'backend' | 'created'
+export type MachineSort = 'cost' | 'name' | 'kind' | 'owner' | 'backend' | 'created' | 'end'
 
 /** Every machine that this installation created and that still exists. */
 export interface RunningTotal {

@@ -37,6 +37,15 @@ export interface ForecastView {
   summary: string[]
   /** The first end in a few words, for display only. */
   brief: string
+  /** The first deletion that has a time and depends on no person or repair; null if there is none. */
+  deletion?: {
+    /** It does not begin before this time. */
+    at: string
+    /** As in `ends`. */
+    by: string
+    /** For display only. */
+    reason: string
+  } | null
   /** The first end comes first. */
   ends: ForecastEndView[]
   /**

@@ -28,6 +28,7 @@ export interface RemovalView {
   ref: string
   instanceID: string
   leaseID: string | null
+  leaseSlug?: string
   /** The owner of the lease. */
   owner: string | null
   /** The name of a person who signs in with OIDC. For display: `owner` is the identity. */

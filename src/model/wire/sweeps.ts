@@ -78,6 +78,8 @@ export interface PlanView {
   pending: string[]
   /** Targets that changed, or were blocked by a hold, before their removal started. */
   dropped: string[]
+  /** Only when one waiting plan is read: the targets that a hold covers now, which an approval does not delete. */
+  heldNow?: string[]
   /** The dropped targets that a hold blocked, each with its hold. */
   held: { target: string; by: string }[]
   /** For a newly approved plan, what currently blocks its removals. For an outdated one, the plan that replaces it. */

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact'
+import { subjectOf } from '../../../src/model/notify/subject.ts'
 import type { EventView } from '../../../src/model/wire/index.ts'
 import { online, useData, withQuery } from '../api.ts'
 import { Choice, ProjectChoice, Search } from '../filters.tsx'
@@ -11,7 +12,10 @@ const pageSize = 50
 const Targets = ({ targets }: Pick<EventView, 'targets'>): JSX.Element => (
   <span class="tags">
     {targets.map((target) => {
-      const [address, text] = [linkOfTarget(target), target.name.length > 30 ? target.type : `${target.type} ${target.name}`]
+      const [address, text] = [
+        linkOfTarget(target),
+        target.name.length > 30 && target.name === target.id && target.type !== 'resource' ? target.type : `${target.type} ${target.name}`,
+      ]
       return address ? <a href={address}>{text}</a> : <span>{text}</span>
     })}
   </span>
@@ -25,7 +29,7 @@ const columns: Columns<EventView> = {
   ),
   Level: ({ level }) => <Badge text={level} />,
   Event: ({ message }) => sentence(message),
-  About: ({ targets }) => <Targets targets={targets.slice(0, 1)} />,
+  About: (event) => <Targets targets={event.targets.filter((target) => target === subjectOf(event))} />,
   By: ({ actor }) => actor,
 }
 

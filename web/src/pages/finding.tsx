@@ -18,12 +18,14 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
   const { type, id } = target
   const isMachine = type === 'resource' || type === 'instance' || type === 'lease'
   const { lease, plan = type === 'plan' ? id : null } = finding.evidence
-  const explained = useExplanation(isMachine ? id : null)
+  const explained = useExplanation(isMachine ? finding.id : null)
+  // Whether a box can be held or discarded depends on the box, and not on a finding about it.
+  const ofBox = useExplanation(isMachine && type !== 'resource' ? id : null)
   const address = linkOfTarget(target)
   const actions = state === 'open' && (
     <>
       {code !== 'plan-waiting' && <Resolve finding={finding} />}
-      {isMachine && code !== 'untracked' && <KeepButtons type={type} id={id} explained={explained} />}
+      {isMachine && code !== 'untracked' && <KeepButtons type={type} id={id} explained={type === 'resource' ? explained : ofBox} />}
       {typeof plan === 'string' && (
         <a class="button solid" href={link('plans', plan)}>
           Open the plan
@@ -57,7 +59,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
         />
         <Json title="Stored evidence" value={finding.evidence} />
       </Card>
-      {isMachine && <Receipt subject={id} />}
+      {isMachine && <Receipt subject={type === 'resource' && finding.ref !== null ? finding.id : id} />}
       <Timeline target={id} />
     </Page>
   )
@@ -92,7 +94,7 @@ export const Removal = ({ id }: { id: string }): JSX.Element => (
           <Fields
             of={{
               Cause: sentence(words(removal.cause)),
-              Lease: removal.leaseID && <a href={link('leases', removal.leaseID)}>{removal.leaseID}</a>,
+              Lease: removal.leaseID && <a href={link('leases', removal.leaseID)}>{removal.leaseSlug ?? removal.leaseID}</a>,
               Ordered: <Time at={removal.openedAt} />,
               Problem: removal.reason && sentence(removal.reason),
               'Held by': removal.heldBy,

@@ -4,10 +4,11 @@ import { Extend, Renew, Stop } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
-import { duration, sentence } from '../format.ts'
+import { expiryBlocks } from '../forecast.tsx'
+import { duration, readable, sentence } from '../format.ts'
 import { link } from '../route.ts'
 import { Card, clock, Command, Fields, Load, Notice, Page, Tags } from '../ui.tsx'
-import { stillRunning } from './leases.tsx'
+import { shownState, stillRunning } from './leases.tsx'
 
 const Clock = ({ name, note, left, seconds }: { name: string; note: string; left: number; seconds: number }): JSX.Element => (
   <label class="clock">
@@ -46,6 +47,8 @@ const Clocks = ({ lease }: { lease: LeaseView }): JSX.Element => {
 const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
   const { id, project, backend, fleet, endedAt, cleanup } = lease
   const explained = useExplanation(id)
+  const forecast = explained.data?.explanation.forecast
+  const blocks = endedAt ? [] : expiryBlocks(forecast)
   const commands = endedAt
     ? [`explain ${id}`, `receipt ${id}`]
     : [`ssh ${id}`, `run --id ${id} -- make test`, `heartbeat ${id}`, `stop ${id}`]
@@ -56,7 +59,7 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
   return (
     <Page
       title={lease.slug}
-      badge={stillRunning(lease) ?? lease.state}
+      badge={shownState(lease, forecast)}
       back={['#/leases', 'Leases']}
       lead={lease.progress}
       actions={
@@ -70,6 +73,9 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
     >
       {problems.map((text) => (
         <Notice tone="warn">{sentence(text)}</Notice>
+      ))}
+      {blocks.map(({ what }) => (
+        <Notice tone="warn">The lease's expiry will not delete its machine. Blocked by: {readable(what)}</Notice>
       ))}
       <div class="pair">
         <Card title="Details">

@@ -4,6 +4,7 @@ import type { LeaseView } from '../../../src/model/wire/index.ts'
 import { Hourly, ownerText } from '../cost.tsx'
 import { StopMany } from '../daily-actions.tsx'
 import { Choice, Mine, ProjectChoice, Search, useList } from '../filters.tsx'
+import { Deletion, withBlock } from '../forecast.tsx'
 import { words } from '../format.ts'
 import { changedQuery, link, route } from '../route.ts'
 import { Badge, Empty, Load, Page, Table, Time, type Columns } from '../ui.tsx'
@@ -27,6 +28,22 @@ export const stillRunning = ({ endedAt, retainedAt, cleanup }: LeaseView): strin
   return cleanup.heldBy === null ? 'being deleted' : 'held'
 }
 
+export const shownState = (lease: LeaseView, forecast = lease.forecast): string =>
+  lease.state === 'active' ? withBlock(lease.state, forecast) : (stillRunning(lease) ?? lease.state)
+
+const Ends = (lease: LeaseView): JSX.Element => {
+  if (lease.forecast) return <Deletion forecast={lease.forecast} />
+  if (lease.endedAt === null) return <span class="muted">no running machine</span>
+  return (
+    <>
+      <Time at={lease.endedAt} />
+      <small class="muted">
+        {isBilled(lease) ? 'still running' : (cleanupText[lease.cleanup.state] ?? `deletion ${words(lease.cleanup.state)}`)}
+      </small>
+    </>
+  )
+}
+
 const isBilled = (lease: LeaseView): boolean => lease.endedAt === null || stillRunning(lease) !== null
 
 const canStop = (lease: LeaseView): boolean => lease.endedAt === null || stillRunning(lease) === 'retained'
@@ -38,7 +55,7 @@ const columns: Columns<LeaseView> = {
       <small class="muted mono">{id}</small>
     </>
   ),
-  State: (lease) => <Badge text={stillRunning(lease) ?? lease.state} />,
+  State: (lease) => <Badge text={shownState(lease)} />,
   Owner: ownerText,
   Backend: ({ backend, location, machine }) => (
     <>
@@ -48,31 +65,29 @@ const columns: Columns<LeaseView> = {
   ),
   Cost: (lease) => (isBilled(lease) ? <Hourly of={lease} /> : null),
   Created: ({ createdAt }) => <Time at={createdAt} />,
-  Ends: (lease) => (
-    <>
-      <Time at={lease.endedAt ?? lease.expiresAt} />
-      {lease.endedAt && (
-        <small class="muted">
-          {isBilled(lease) ? 'still running' : (cleanupText[lease.cleanup.state] ?? `deletion ${words(lease.cleanup.state)}`)}
-        </small>
-      )}
-    </>
-  ),
+  Ends,
 }
 
 const sorts: Record<string, (lease: LeaseView) => string | number | undefined> = {
   Lease: ({ slug }) => slug,
-  State: (lease) => stillRunning(lease) ?? lease.state,
+  State: (lease) => shownState(lease),
   Owner: ownerText,
   Backend: ({ backend }) => backend,
   Cost: (lease) => (isBilled(lease) ? lease.price?.perHour : undefined),
   Created: ({ createdAt }) => createdAt,
-  Ends: ({ endedAt, expiresAt }) => endedAt ?? expiresAt,
+  Ends: ({ endedAt, forecast }) => (forecast ? forecast.deletion?.at : endedAt) ?? undefined,
 }
 
 export const Leases = (): JSX.Element => {
   const { search, show = 'live', mine, before, project } = route.use().query
-  const loaded = useList<{ leases: LeaseView[] }>('/leases', { search, ...filters[show], mine: mine && 'true', before, limit: pageSize })
+  const loaded = useList<{ leases: LeaseView[] }>('/leases', {
+    search,
+    ...filters[show],
+    mine: mine && 'true',
+    before,
+    forecast: 'true',
+    limit: pageSize,
+  })
   const last = loaded.data?.leases[pageSize - 1]
   const [checked, setChecked] = useState<readonly string[]>([])
   // Only leases that are shown can be stopped.

@@ -1,11 +1,12 @@
 /** Every running machine, whatever keeps it running. */
 import type { JSX } from 'preact'
-import { machineEnds, machineKinds } from '../../../src/model/cost.ts'
+import { machineKinds } from '../../../src/model/cost.ts'
 import type { Costs, CostTotal, MachineSort, MachineView } from '../../../src/model/wire/index.ts'
 import { viewerOwner, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
 import { Choice, filter, Mine, ProjectChoice, Search } from '../filters.tsx'
-import { count, readable, sentence } from '../format.ts'
+import { Deletion, withBlock } from '../forecast.tsx'
+import { count, sentence } from '../format.ts'
 import { changedQuery, linkOfTarget, route } from '../route.ts'
 import { Badge, Empty, Load, Notice, Page, Table, Time, type Columns, type Order } from '../ui.tsx'
 
@@ -19,7 +20,7 @@ export const machineColumns: Columns<MachineView> = {
       {!name.endsWith(cloudID) && <small class="muted mono">{cloudID}</small>}
     </>
   ),
-  Kind: ({ kind }) => <Badge text={machineKinds[kind]} />,
+  Kind: ({ kind, forecast }) => <Badge text={withBlock(machineKinds[kind], forecast)} />,
   Owner: ownerText,
   Backend: ({ backend, location }) => (
     <>
@@ -29,7 +30,7 @@ export const machineColumns: Columns<MachineView> = {
   ),
   Cost: (machine) => <Hourly of={machine} />,
   Created: ({ createdAt }) => <Time at={createdAt} />,
-  'Will end by': ({ kind, endedBy }) => readable(endedBy ?? machineEnds[kind]),
+  Deletion: ({ forecast }) => <Deletion forecast={forecast} />,
 }
 
 const sorts: Record<string, MachineSort> = {
@@ -39,6 +40,7 @@ const sorts: Record<string, MachineSort> = {
   Backend: 'backend',
   Cost: 'cost',
   Created: 'created',
+  Deletion: 'end',
 }
 const kinds = { '': 'All kinds', ...Object.fromEntries(Object.entries(machineKinds).map(([kind, text]) => [kind, sentence(text)])) }
 

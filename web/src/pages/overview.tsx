@@ -1,13 +1,15 @@
-/** What runs and what it costs, what will be deleted and why, and what needs review. */
+/** The first screen shows what fails, what needs review, what costs most and what is deleted next. Totals and history follow. */
 import type { JSX } from 'preact'
-import { capThreshold, machineKinds } from '../../../src/model/cost.ts'
-import type { ActivityView, CostTotal, FindingView, StatusView } from '../../../src/model/wire/index.ts'
+import { machineKinds } from '../../../src/model/cost.ts'
+import type { ActivityView, CostTotal, FindingView, MachineView, ReviewGroupView, StatusView } from '../../../src/model/wire/index.ts'
+import { Blocks, Warnings } from '../alerts.tsx'
 import { useData, withQuery, type Query } from '../api.ts'
 import { Chart } from '../chart.tsx'
-import { largest, money, ownerText, totalText, unknownText } from '../cost.tsx'
+import { Hourly, largest, ownerText, sumsText, totalText, unknownText } from '../cost.tsx'
+import { DeletionTime, withBlock } from '../forecast.tsx'
 import { count, duration, sentence } from '../format.ts'
-import { link } from '../route.ts'
-import { Badge, Card, Empty, Load, Notice, Page, Table, Time } from '../ui.tsx'
+import { link, linkOfTarget } from '../route.ts'
+import { Badge, Card, Empty, Links, Load, Page, Table, Time, type Columns } from '../ui.tsx'
 import { Orphans } from './review.tsx'
 
 const Tile = (props: { name: string; value: string | number; note: string; href: string; alert?: boolean }): JSX.Element => (
@@ -73,25 +75,84 @@ const Running = ({ running: { byKind, byOwner } }: StatusView): JSX.Element => (
   </div>
 )
 
-const Alerts = ({ caps, notificationTroubles, applicationTroubles }: StatusView): JSX.Element => (
-  <>
-    {caps
-      .filter((cap) => capThreshold(cap) > 0)
-      .map(({ project, spent, amount, currency }) => (
-        <Notice tone="warn">
-          Project {project} has spent {money(spent, currency)} of its monthly cap of {money(amount, currency)}.
-          {spent >= amount && ' New leases are refused.'}
-        </Notice>
-      ))}
-    {applicationTroubles.map(({ application, message }) => (
-      <Notice tone="warn">
-        Application <a href={link('applications', application)}>{application}</a> is failing: {message}
-      </Notice>
-    ))}
-    {notificationTroubles.map(({ target, message }) => (
-      <Notice tone="warn">{sentence(`notifications to ${target}: ${message}`)}</Notice>
-    ))}
-  </>
+const mostReviewRows = 3
+
+const reviewColumns: Columns<ReviewGroupView> = {
+  Finding: ({ code, findings }) => (
+    <span class="nowrap">
+      <Badge text={code} /> {findings > 1 && `× ${findings}`}
+    </span>
+  ),
+  About: ({ subjects, moreSubjects }) => (
+    <Links to={subjects.map(({ name, findingID }) => ({ name, href: link('findings', findingID) }))} more={moreSubjects} />
+  ),
+  Why: ({ planID, message, subjects, moreSubjects }) =>
+    planID === null ? (
+      sentence(message)
+    ) : (
+      <>
+        The deletion of {count(subjects.length + moreSubjects, 'orphan')} needs approval. <a href={link('plans', planID)}>Open the plan</a>
+      </>
+    ),
+  Cost: ({ perHour }) => (perHour.length > 0 ? `${sumsText(perHour, 'hourly')}/h` : <span class="muted">unknown</span>),
+  Since: ({ since }) => <Time at={since} />,
+}
+
+const NeedsReview = (): JSX.Element => {
+  const review = useData<{ groups: ReviewGroupView[] }>('/review')
+  const { groups: all = [] } = review.data ?? {}
+  const hidden = all.slice(mostReviewRows).reduce((sum, { findings }) => sum + findings, 0)
+  return (
+    <Card title="Needs review" aside={<a href="#/review">{hidden > 0 ? `${count(hidden, 'more finding')} in Review` : 'Review'}</a>}>
+      <Load from={review}>
+        {({ groups }) => (
+          <Table rows={groups.slice(0, mostReviewRows)} columns={reviewColumns} empty={<Empty>No finding needs review.</Empty>} />
+        )}
+      </Load>
+    </Card>
+  )
+}
+
+const MachineLink = ({ subject, name, title = name, kind, forecast }: MachineView): JSX.Element => {
+  const state = withBlock(machineKinds[kind], forecast)
+  return (
+    <>
+      <a href={linkOfTarget(subject) ?? undefined}>{title}</a> {state !== machineKinds.lease && <Badge text={state} />}
+    </>
+  )
+}
+
+const MostExpensive = (): JSX.Element => (
+  <Card title="Most expensive machines" aside={<a href="#/machines">All</a>}>
+    <Load from={useData<{ machines: MachineView[] }>('/machines?limit=5')}>
+      {({ machines }) => (
+        <Table
+          rows={machines}
+          columns={{ Machine: MachineLink, Owner: ownerText, Cost: (machine) => <Hourly of={machine} /> }}
+          empty={<Empty>No machines are running.</Empty>}
+        />
+      )}
+    </Load>
+  </Card>
+)
+
+const NextDeletions = (): JSX.Element => (
+  <Card title="Next deletions" aside={<a href="#/machines?sort=end&order=asc">All</a>}>
+    <Load from={useData<{ machines: MachineView[] }>('/machines?sort=end&order=asc&limit=5')}>
+      {({ machines }) => (
+        <Table
+          rows={machines.flatMap((machine) => (machine.forecast?.deletion ? [{ ...machine, ...machine.forecast.deletion }] : []))}
+          columns={{
+            Machine: MachineLink,
+            Owner: ownerText,
+            When: ({ at }) => <DeletionTime at={at} />,
+            By: ({ reason }) => <span class="muted">{reason}</span>,
+          }}
+          empty={<Empty>No deletion is scheduled.</Empty>}
+        />
+      )}
+    </Load>
+  </Card>
 )
 
 const Charts = ({ activity }: { activity: ActivityView[] }): JSX.Element => {
@@ -115,42 +176,26 @@ const Charts = ({ activity }: { activity: ActivityView[] }): JSX.Element => {
 
 export const Overview = (): JSX.Element => {
   const status = useData<{ status: StatusView }>('/status')
-  const orphans = useData<{ findings: FindingView[] }>('/findings?state=open&code=orphan,protected&limit=5')
+  const orphans = useData<{ findings: FindingView[] }>('/findings?state=open&code=orphan,protected&forecast=true&limit=5')
   const activity = useData<{ activity: ActivityView[] }>('/activity')
   return (
     <Page title="Overview">
       <Load from={status}>
         {({ status: now }) => (
           <>
-            {now.freezes.length > 0 && (
-              <Notice tone="warn">
-                <span>
-                  Deletions are frozen. See <a href="#/review">Review</a>.
-                </span>
-              </Notice>
-            )}
-            {now.expiryPaused && <Notice tone="warn">Expiry is paused: {now.expiryPaused}</Notice>}
-            <Alerts {...now} />
-            <Tiles status={now} />
+            <Blocks {...now} />
+            <Warnings {...now} />
+            <div class="stack glance">
+              <Tiles status={now} />
+              <NeedsReview />
+              <div class="pair">
+                <MostExpensive />
+                <NextDeletions />
+              </div>
+            </div>
             {now.running.count > 0 && <Running {...now} />}
-            <Card title="Needs review" aside={<a href="#/review">Review {count(now.review.findings, 'finding')}</a>}>
-              <Table
-                rows={now.review.items}
-                columns={{
-                  Finding: ({ code, findingID }) => (
-                    <a href={link('findings', findingID)}>
-                      <Badge text={code} />
-                    </a>
-                  ),
-                  Subject: ({ target }) => target,
-                  Message: ({ code, message }) => (code === 'plan-waiting' ? 'A deletion plan needs approval.' : sentence(message)),
-                  Since: ({ since }) => <Time at={since} />,
-                }}
-                empty={<Empty>Nothing needs review.</Empty>}
-              />
-            </Card>
             <Card title="Orphans" aside={<a href="#/review">All orphans and removals</a>}>
-              <Load from={orphans}>{({ findings }) => <Orphans findings={findings} status={now} />}</Load>
+              <Load from={orphans}>{({ findings }) => <Orphans findings={findings} />}</Load>
             </Card>
           </>
         )}

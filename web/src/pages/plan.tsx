@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
-import type { HoldView, PlannedRemoval, PlanView } from '../../../src/model/wire/index.ts'
+import type { PlannedRemoval, PlanView } from '../../../src/model/wire/index.ts'
 import { PlanActions } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { sentence, shortPlanId, words } from '../format.ts'
@@ -36,9 +36,7 @@ const Reason = ({ removal: { why, rule, proof, provider } }: { removal: PlannedR
 )
 
 const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
-  // The plan itself learns of a new hold only at the next sweep.
-  const holds = useData<{ holds: HoldView[] }>('/holds').data?.holds ?? []
-  const held = [...plan.held.map(({ target }) => target), ...holds.map(({ targetID }) => targetID)]
+  const held = [...plan.held.map(({ target }) => target), ...(plan.heldNow ?? [])]
   return (
     <Page
       title={`Plan ${shortPlanId(plan.id)}`}

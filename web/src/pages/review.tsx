@@ -3,13 +3,15 @@ import type { JSX } from 'preact'
 import { findingCodes } from '../../../src/model/codes.ts'
 import type { FindingView, HoldView, PlanView, StatusView } from '../../../src/model/wire/index.ts'
 import type { RemovalView } from '../../../src/model/wire/removals.ts'
-import { Freeze, LiftFreeze, LiftHold, pendingText } from '../action.tsx'
+import { Freeze, LiftHold, pendingText } from '../action.tsx'
+import { Blocks } from '../alerts.tsx'
 import { useData, withQuery } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
+import { Deletion } from '../forecast.tsx'
 import { removalState, sentence, shortPlanId } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
-import { Badge, Card, Empty, Fields, Load, NotFound, Notice, Page, Table, Time } from '../ui.tsx'
+import { Badge, Card, Empty, Fields, Load, NotFound, Page, Table, Time } from '../ui.tsx'
 
 const Subject = ({ finding: { id, target } }: { finding: FindingView }): JSX.Element => (
   <>
@@ -18,42 +20,29 @@ const Subject = ({ finding: { id, target } }: { finding: FindingView }): JSX.Ele
   </>
 )
 
-const Deletion = ({ finding, status, holds }: { finding: FindingView; status: StatusView; holds: HoldView[] }): JSX.Element => {
-  // A finding shows a new hold only after the next sweep.
-  if (finding.reason === 'protected.hold' || holds.some(({ targetID }) => [finding.target.id, finding.project].includes(targetID)))
-    return <>Not deleted: held</>
-  if (finding.code === 'protected') return <>Not deleted: protected</>
-  const mode = status.sweeps.find(({ provider }) => finding.target.id.startsWith(`${provider}/`))?.mode
-  const from = finding.quarantine?.eligibleAt
-  if (mode !== 'delete') return <>Not deleted: sweeps only report</>
-  if (from === undefined) return <>After its quarantine</>
-  if (status.findingsByCode['plan-waiting'] && Date.parse(from) <= Date.parse(status.now)) return <>Due; a plan waits for approval</>
-  return Date.parse(from) > Date.parse(status.now) ? <Time at={from} /> : <>At the next sweep</>
-}
-
-export const Orphans = ({ findings, status }: { findings: FindingView[]; status: StatusView }): JSX.Element => (
-  <Load from={useData<{ holds: HoldView[] }>('/holds')}>
-    {({ holds }) => (
-      <Table
-        rows={findings}
-        columns={{
-          Orphan: (finding) => <Subject finding={finding} />,
-          Why: ({ message }) => sentence(message),
-          Cost: (finding) => <Hourly of={finding} />,
-          Deletion: (finding) => <Deletion finding={finding} status={status} holds={holds} />,
-        }}
-        sorts={{ Orphan: ({ target }) => target.name, Cost: ({ price }) => price?.perHour }}
-        empty={
-          <Empty command="leasehold sweep">No orphans. A sweep lists an account and finds managed machines that no lease needs.</Empty>
-        }
-      />
-    )}
-  </Load>
+/** @param findings read with `forecast=true` */
+export const Orphans = ({ findings }: { findings: FindingView[] }): JSX.Element => (
+  <Table
+    rows={findings}
+    columns={{
+      Orphan: (finding) => <Subject finding={finding} />,
+      Why: ({ message }) => sentence(message),
+      Cost: (finding) => <Hourly of={finding} />,
+      Deletion: ({ forecast }) => <Deletion forecast={forecast} />,
+    }}
+    sorts={{ Orphan: ({ target }) => target.name, Cost: ({ price }) => price?.perHour, Deletion: ({ forecast }) => forecast?.deletion?.at }}
+    empty={<Empty command="leasehold sweep">No orphans. A sweep lists an account and finds managed machines that no lease needs.</Empty>}
+  />
 )
 
-const Target = ({ hold: { targetType: type, targetID: id } }: { hold: HoldView }): JSX.Element => {
+const Target = ({ hold: { targetType: type, targetID: id, targetName: name } }: { hold: HoldView }): JSX.Element => {
   const address = linkOfTarget({ type, id })
-  return address ? <a href={address}>{id}</a> : <>{`${type} ${id}`}</>
+  if (!address) return <>{`${type} ${id}`}</>
+  return (
+    <>
+      <a href={address}>{name ?? id}</a> {name && <small class="muted mono">{id}</small>}
+    </>
+  )
 }
 
 const otherCodes = Object.keys(findingCodes).filter((code) => !['orphan', 'protected', 'plan-waiting'].includes(code))
@@ -64,7 +53,7 @@ export const Review = (): JSX.Element => {
   const limit = route.use().query['more'] ? most : few
   const status = useData<{ status: StatusView }>('/status')
   const plans = useList<{ plans: PlanView[] }>('/plans', { state: 'waiting', limit })
-  const orphans = useList<{ findings: FindingView[] }>('/findings', { state: 'open', code: 'orphan,protected', limit })
+  const orphans = useList<{ findings: FindingView[] }>('/findings', { state: 'open', code: 'orphan,protected', forecast: 'true', limit })
   const others = useList<{ findings: FindingView[] }>('/findings', { state: 'open', code: otherCodes.join(','), limit })
   const removals = useList<{ removals: RemovalView[] }>('/removals', { limit })
   const holds = useData<{ holds: HoldView[] }>('/holds')
@@ -81,14 +70,7 @@ export const Review = (): JSX.Element => {
         </>
       }
     >
-      {status.data?.status.freezes.map((freeze) => (
-        <Notice key={freeze.scope} tone="warn">
-          <span>
-            {freeze.createdBy} froze deletions {freeze.scope === '*' ? 'everywhere' : `in ${freeze.scope}`}: {freeze.reason}
-          </span>
-          <LiftFreeze freeze={freeze} />
-        </Notice>
-      ))}
+      {status.data && <Blocks {...status.data.status} />}
       <Card title="Plans that wait for approval" aside={more(plans.data?.plans)}>
         <Load from={plans}>
           {(data) => (
@@ -123,7 +105,7 @@ export const Review = (): JSX.Element => {
         </Load>
       </Card>
       <Card title="Orphans" aside={more(orphans.data?.findings)}>
-        <Load from={status}>{(now) => <Load from={orphans}>{(data) => <Orphans {...data} {...now} />}</Load>}</Load>
+        <Load from={orphans}>{(data) => <Orphans {...data} />}</Load>
       </Card>
       <Card title="Unfinished removals" aside={more(removals.data?.removals)}>
         <Load from={removals}>

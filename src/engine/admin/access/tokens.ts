@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { secret as newSecret, uuidv7Hex } from '../../../lib/ids.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import type { Role, TokenView } from '../../../model/wire/index.ts'
+import type { LeaseView, Role, TokenView } from '../../../model/wire/index.ts'
 import { forUpdate } from '../../../store/bulk.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { insertToken, listTokens as list, revokeToken as revoke, tokenById, type TokenRow } from '../../../store/tokens.ts'
@@ -142,4 +142,23 @@ export const revokeToken = async (context: EngineContext, actor: Actor, id: stri
     return (await revoke(tx, id)) as TokenRow
   })
   return tokenView(row)
+}
+
+/** Leases are owned by name, so these include the leases of other tokens with the same name. The first to expire comes first. */
+export const liveLeasesOf = async (
+  { store }: EngineContext,
+  { name, project }: TokenView,
+): Promise<Pick<LeaseView, 'id' | 'slug' | 'project' | 'expiresAt'>[]> => {
+  const rows = await store.read(({ db }) =>
+    db
+      .selectFrom('leases')
+      .select(['id', 'slug', 'project', 'expires_at'])
+      .where('owner', '=', name)
+      .where('state', 'in', ['provisioning', 'active'])
+      .$if(project !== null, (query) => query.where('project', '=', project as string))
+      .orderBy('expires_at')
+      .orderBy('id')
+      .execute(),
+  )
+  return rows.map(({ expires_at: expiresAt, ...lease }) => ({ ...lease, expiresAt: iso(expiresAt) }))
 }

@@ -19,6 +19,7 @@ import { resolveSlug } from '../../leases/name.ts'
 import { hasCode } from '../../leases/named-boxes.ts'
 import { event, type Target } from '../../record.ts'
 import { tooLateWarning } from './hold-late.ts'
+import { heldNames } from './hold-names.ts'
 import { ownersOf, type Ownership } from './hold-owner.ts'
 import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
 import { uncoveredWarnings } from './hold-uncovered.ts'
@@ -48,7 +49,6 @@ const holdView = (row: HoldRow): HoldView => ({
 
 interface Found {
   id: string
-  name: string
   project: string | null
 }
 const notFound = (input: HoldInput): LeaseholdError =>
@@ -59,11 +59,10 @@ const notFound = (input: HoldInput): LeaseholdError =>
 
 /** An operator of one project can hold only that project's resources, because a hold blocks every removal, whoever requested it. */
 const resourceOf = (actor: Actor, input: HoldInput, { owners, sharedWith = [] }: Ownership): Found => {
-  if (actor.project !== null && sharedWith.includes(actor.project))
-    return { id: input.targetID, name: input.targetID, project: actor.project }
+  if (actor.project !== null && sharedWith.includes(actor.project)) return { id: input.targetID, project: actor.project }
   const [owner] = owners
   if (actor.project !== null && (owners.length !== 1 || owner !== actor.project)) throw notFound(input)
-  return { id: input.targetID, name: input.targetID, project: owners.length === 1 && owner !== undefined ? owner : null }
+  return { id: input.targetID, project: owners.length === 1 && owner !== undefined ? owner : null }
 }
 
 /** @param ownership of the target, if it is a resource */
@@ -71,30 +70,33 @@ const targetOf = async (tx: Tx, actor: Actor, input: HoldInput, ownership: Owner
   switch (input.targetType) {
     case 'lease': {
       const lease = await resolveLease(tx, actor, input.targetID, tx.now, 'hold')
-      return { id: lease.id, name: lease.slug, project: lease.project }
+      return { id: lease.id, project: lease.project }
     }
     case 'instance': {
       const instance = await findInstance(tx, input.targetID)
       if (!instance || !seesProject(actor, instance.project)) throw notFound(input)
-      return { id: instance.id, name: instance.name, project: instance.project }
+      return { id: instance.id, project: instance.project }
     }
     case 'project': {
       const project = await findProject(tx, input.targetID)
       if (!project || !seesProject(actor, project.name)) throw notFound(input)
-      return { id: project.name, name: project.name, project: project.name }
+      return { id: project.name, project: project.name }
     }
     case 'scope':
       await requireScope(tx, actor, input.targetID)
-      return { id: input.targetID, name: input.targetID, project: actor.project }
+      return { id: input.targetID, project: actor.project }
     case 'resource':
       return resourceOf(actor, input, ownership)
   }
 }
 
-const targetsOf = (row: HoldRow, name: string): Target[] => [
-  { type: 'hold', id: row.id, name: row.id },
-  { type: row.target_type, id: row.target_id, name },
-]
+const targetsOf = async (tx: Tx, row: HoldRow): Promise<Target[]> => {
+  const names = await heldNames(tx, row.project, [row])
+  return [
+    { type: 'hold', id: row.id, name: row.id },
+    { type: row.target_type, id: row.target_id, name: names.get(row.target_id) ?? row.target_id },
+  ]
+}
 
 const notSeenYet = (target: string): string =>
   `${target} has never been seen: the hold will apply if it appears, but protects nothing if the name is wrong`
@@ -152,7 +154,7 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
         tx,
         'hold.added',
         { reason, until: isoOrNull(until) },
-        { project: hold.project, actor: actor.name, targets: targetsOf(hold, target.name) },
+        { project: hold.project, actor: actor.name, targets: await targetsOf(tx, hold) },
       ),
     ])
     const scope = input.targetType === 'scope' ? target.id : null
@@ -176,7 +178,14 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
 export const listHolds = async (context: EngineContext, actor: Actor, all = false): Promise<HoldView[]> => {
   requireFull(actor)
   const now = await context.store.now()
-  return (await context.store.read((session) => list(session, { project: actor.project, all, now }))).map(holdView)
+  return context.store.read(async (session) => {
+    const rows = await list(session, { project: actor.project, all, now })
+    const names = await heldNames(session, actor.project, rows)
+    return rows.map((row) => {
+      const targetName = names.get(row.target_id)
+      return { ...holdView(row), ...(targetName !== undefined && { targetName }) }
+    })
+  })
 }
 
 /** The key is a hold's id, or the name of a lease, box record or resource that has exactly one hold. */
@@ -213,7 +222,7 @@ export const removeHold = async (context: EngineContext, actor: Actor, given: st
     if (hold.removed_at !== null) return hold
     await remove(tx, id, actor.name)
     await appendEvents(tx, [
-      event(tx, 'hold.removed', {}, { project: hold.project, actor: actor.name, targets: targetsOf(hold, hold.target_id) }),
+      event(tx, 'hold.removed', {}, { project: hold.project, actor: actor.name, targets: await targetsOf(tx, hold) }),
     ])
     await auditOperator(
       tx,

@@ -67,6 +67,7 @@ export const troubledRemovals = async (session: Session, project: string | null)
     state: row.state,
     failures: row.failures,
     error: row.error,
+    since: iso(row.first_failed_at ?? row.opened_at),
     retryAt: isoOrNull(row.state === 'gave-up' ? null : row.retry_at),
   }))
 }

@@ -16,6 +16,7 @@ import { needingReview, openFindingsByCode, sweepModes, troubledRemovals, visibl
 import { countWaiting, visibleBudgets } from './budgets.ts'
 import { visibleFreezes } from '../blocks/freezes.ts'
 import { readNotCounted, visibleStops } from '../blocks/installation.ts'
+import { failingBackends } from './failing-backends.ts'
 import { readReviewQueue } from './review-queue.ts'
 
 const countByState = async (session: Session, table: QueueTable, project: string | null): Promise<Record<string, number>> => {
@@ -74,6 +75,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       stops: await visibleStops(session, actor),
       notCounted: await readNotCounted(session, context, actor),
       circuits: await visibleCircuits(session, actor, now),
+      failingBackends: await failingBackends(session, context, project),
       budgets: await visibleBudgets(session, context, actor, now),
       waiting: await countWaiting(session, project),
       sweeps: await sweepModes(session, context, actor),

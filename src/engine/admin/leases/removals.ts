@@ -135,6 +135,7 @@ const view = (context: EngineContext, row: RemovalRow, related: Related, now: nu
     ref: row.ref,
     instanceID: row.instance_id,
     leaseID: row.lease_id,
+    ...(lease && { leaseSlug: lease.slug }),
     owner: lease?.owner ?? null,
     ...(lease?.owner_name ? { ownerName: lease.owner_name } : {}),
     cause: row.cause,

@@ -26,6 +26,7 @@ import { joinWait } from '../../../model/sweep/approval-wait.ts'
 import { lockScope } from '../../../store/scopes.ts'
 import { loadWait, planPlace, saveWait } from '../../sweep/approval-wait.ts'
 import { refOf } from '../../sweep/plan.ts'
+import { heldTargets } from './plan-holds.ts'
 
 const atOnce = 4
 /** Hex digits after `pl_`. A shorter prefix could match a plan that was not reviewed. */
@@ -142,7 +143,12 @@ export const listPlans = async (
 /** @throws LeaseholdError not_found, bad_request for too little of a hash */
 export const getPlan = async (context: EngineContext, actor: Actor, key: string): Promise<PlanView> => {
   requireFull(actor)
-  return context.store.read(async (session) => namedView(session, await resolvePlan(session, actor, key)))
+  const now = await context.store.now()
+  return context.store.read(async (session) => {
+    const row = await resolvePlan(session, actor, key)
+    const plan = await namedView(session, row)
+    return row.state === 'waiting' ? { ...plan, heldNow: await heldTargets(session, row, now) } : plan
+  })
 }
 
 /** Why the actor cannot approve the plan, or null. */

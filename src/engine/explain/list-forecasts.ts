@@ -1,0 +1,118 @@
+/** The forecasts of a list's rows: what `explain` would say from the records alone. No provider is called. */
+import { forecastOf, type Outlook } from '../../model/explain/forecast.ts'
+import { forecastView } from '../../model/explain/forecast-text.ts'
+import { isLive } from '../../model/lease/index.ts'
+import { blockedBy } from '../../model/removal/blocks.ts'
+import type { FindingView, ForecastView, LeaseView } from '../../model/wire/index.ts'
+import { rowsIn } from '../../store/bulk.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import { machinesNamed, type MachineRow } from '../../store/running.ts'
+import type { Actor } from '../actor.ts'
+import type { EngineContext } from '../context.ts'
+import { loadWatched, type Watched } from '../groups/watched.ts'
+import { hasCode } from '../leases/named-boxes.ts'
+import { liveOutlook } from './conclude.ts'
+import { explainNamed } from './index.ts'
+import { resolveKey } from './resolve.ts'
+import { backstopOf, hasAccountProblem } from './scene.ts'
+import { sharingReads } from './shared-reads.ts'
+
+interface Subject {
+  /** What to pass to `explain`. */
+  key: string
+  attemptId?: string
+  isLeased?: boolean
+}
+
+const loadMachines = async (context: EngineContext, rows: readonly Subject[], now: number): Promise<Watched[]> => {
+  const ids = rows.flatMap((row) => row.attemptId ?? [])
+  if (ids.length === 0) return []
+  return loadWatched(context, await context.store.read((session) => rowsIn(session, 'attempts', 'id', ids)), now)
+}
+
+/** Most machines have a live lease and nothing that keeps them, so their outlooks are read together. By attempt id. */
+const plainOutlooks = async (context: EngineContext, rows: readonly Subject[], now: number): Promise<Map<string, Outlook>> => {
+  const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
+  const leased = rows.filter(({ isLeased }) => isLeased)
+  const outlooks = new Map<string, Outlook>()
+  const reported = await context.store.read(({ db }) =>
+    db.selectFrom('findings').select('target_id').where('state', '=', 'open').where('code', 'in', ['not-seen', 'backstop-lost']).execute(),
+  )
+  const reportedIds = new Set(reported.map((row) => row.target_id))
+  const troubled = new Map<string, boolean>()
+  for (const machine of await loadMachines(context, leased, now)) {
+    const { attempt, instance, lease, provider, target } = machine
+    if (!lease || !isLive(lease.state) || instance?.state !== 'busy' || instance.not_found_since !== null) continue
+    if (blockedBy(target, holds, frozenScopes) !== null || reportedIds.has(instance.id)) continue
+    const account = `${attempt.project}/${attempt.backend} ${attempt.scope}`
+    if (!troubled.has(account))
+      troubled.set(account, await context.store.read((session) => hasAccountProblem(session, provider.name, attempt, now)))
+    if (troubled.get(account)) continue
+    const backstop = backstopOf(provider, machine, now)
+    outlooks.set(attempt.id, { ...liveOutlook(lease, provider), backstop: backstop && { ...backstop, isPostponed: false } })
+  }
+  return outlooks
+}
+
+/** In the order of the rows. */
+const forecastsOf = async (context: EngineContext, actor: Actor, rows: readonly Subject[]): Promise<ForecastView[]> => {
+  const now = await context.store.now()
+  const plain = await plainOutlooks(context, rows, now)
+  return context.store.read(async (own) => {
+    const session = sharingReads(own)
+    const explainedOutlook = async ({ key, attemptId }: Subject): Promise<Outlook | undefined> => {
+      const named = await resolveKey(session, actor, key, now).catch((error: unknown) => {
+        // Two accounts have a machine of that name.
+        if (attemptId !== undefined && hasCode(error, 'bad_request')) return resolveKey(session, actor, attemptId, now)
+        throw error
+      })
+      return (await explainNamed(session, context, actor, named, now))?.outlook
+    }
+    const forecasts: ForecastView[] = []
+    for (const row of rows) {
+      const outlook = plain.get(row.attemptId ?? '') ?? (await explainedOutlook(row))
+      forecasts.push(forecastView(forecastOf(outlook ?? { next: [] }), now))
+    }
+    return forecasts
+  })
+}
+
+export type ForecastRow = MachineRow & { forecast: ForecastView }
+
+export const withMachineForecasts = async (context: EngineContext, actor: Actor, rows: readonly MachineRow[]): Promise<ForecastRow[]> => {
+  const subjects = rows.map((row) => ({ key: row.stray_key ?? row.subject, attemptId: row.attempt_id, isLeased: row.kind === 'lease' }))
+  const forecasts = await forecastsOf(context, actor, subjects)
+  return rows.map((row, at) => ({ ...row, forecast: forecasts[at] as ForecastView }))
+}
+
+/** A lease that has a running machine gets that machine's forecast. */
+export const withLeaseForecasts = async <Lease extends Partial<LeaseView>>(
+  context: EngineContext,
+  actor: Actor,
+  leases: readonly Lease[],
+): Promise<Lease[]> => {
+  const ids = leases.flatMap(({ id }) => id ?? [])
+  const rows = await context.store.read((session) => machinesNamed(session, actor.project, ids))
+  const current = rows.filter((row) => row.stray_key === null)
+  const machines = await withMachineForecasts(context, actor, current)
+  const forecasts = new Map(machines.map(({ subject, forecast }) => [subject, forecast]))
+  return leases.map((lease) => {
+    const forecast = forecasts.get(lease.id ?? '')
+    return forecast ? { ...lease, forecast } : lease
+  })
+}
+
+/** Only open findings about an orphan, protected or not, get a forecast. */
+export const withOrphanForecasts = async (
+  context: EngineContext,
+  actor: Actor,
+  findings: readonly FindingView[],
+): Promise<FindingView[]> => {
+  const orphans = findings.filter(({ code, state }) => state === 'open' && (code === 'orphan' || code === 'protected'))
+  const subjects = orphans.map(({ id }) => ({ key: id }))
+  const forecasts = await forecastsOf(context, actor, subjects)
+  return findings.map((finding) => {
+    const forecast = forecasts[orphans.indexOf(finding)]
+    return forecast ? { ...finding, forecast } : finding
+  })
+}

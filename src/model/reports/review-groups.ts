@@ -1,0 +1,56 @@
+/** Groups equal findings of the review queue, and orders the groups by cost. */
+import { iso } from '../../lib/iso-time.ts'
+import { findingCodes, type FindingCode } from '../codes.ts'
+import { sumByCurrency, toMicros } from '../cost.ts'
+import type { Price, ReviewGroupView } from '../wire/index.ts'
+
+export interface ReviewSubject {
+  findingID: string
+  name: string
+  /** The prices of its machines, by resource key. */
+  prices: ReadonlyMap<string, Price | null>
+}
+
+export interface ReviewEntry {
+  code: FindingCode
+  reason: string | null
+  plan: string | null
+  message: string
+  since: number
+  subjects: readonly ReviewSubject[]
+}
+
+const mostSubjects = 3
+
+/** A machine that several findings are about counts once. */
+const costOf = (subjects: readonly ReviewSubject[]): ReviewGroupView['perHour'] => {
+  const prices = [...new Map(subjects.flatMap((subject) => [...subject.prices])).values()].filter((price) => price !== null)
+  return sumByCurrency(prices.map(({ currency, perHour }) => ({ currency, micros: toMicros(perHour) })))
+}
+
+/** For sorting only: currencies are not converted, and an unknown cost comes last. */
+const largest = (sums: ReviewGroupView['perHour']): number => Math.max(-1, ...sums.map(({ amount }) => amount))
+
+const groupOf = (entries: readonly ReviewEntry[]): ReviewGroupView => {
+  const { code, plan, message, since } = entries[0] as ReviewEntry
+  const subjects = entries.flatMap((entry) => entry.subjects)
+  const costed = subjects.map((subject) => ({ ...subject, cost: largest(costOf([subject])) }))
+  const shown = costed.toSorted((a, b) => b.cost - a.cost).slice(0, mostSubjects)
+  return {
+    code,
+    message: entries.every((entry) => entry.message === message) ? message : findingCodes[code],
+    findings: entries.length,
+    since: iso(since),
+    perHour: costOf(subjects),
+    planID: plan,
+    subjects: shown.map(({ findingID, name }) => ({ findingID, name })),
+    moreSubjects: subjects.length - shown.length,
+  }
+}
+
+/** Among groups of equal cost, the oldest comes first. */
+export const reviewGroups = (entries: readonly ReviewEntry[]): ReviewGroupView[] => {
+  const oldestFirst = entries.toSorted((a, b) => a.since - b.since)
+  const groups = Map.groupBy(oldestFirst, ({ code, reason, plan }) => `${code} ${reason} ${plan}`)
+  return [...groups.values()].map(groupOf).toSorted((a, b) => largest(b.perHour) - largest(a.perHour))
+}
