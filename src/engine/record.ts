@@ -3,6 +3,7 @@ import { uuidv7Hex } from '../lib/ids.ts'
 import { eventCodes, eventText, type EventCode, type EventPayload, type FindingCode } from '../model/codes.ts'
 import { resourceKey } from '../model/removal/identity.ts'
 import { systemActor } from '../model/removal/evidence.ts'
+import type { FindingEvidence } from '../model/findings/evidence.ts'
 import { appendEvents } from '../store/events.ts'
 import type { NewEvent } from '../store/event-rows.ts'
 import { markReported, resolveFindings, sight, type SweepColumns, type FindingOwner } from '../store/findings.ts'
@@ -53,13 +54,13 @@ export const event = <C extends EventCode>(
   targets: about.targets,
 })
 
-export interface FindingAbout {
-  code: FindingCode
+export interface FindingAbout<C extends FindingCode> {
+  code: C
   project: string | null
   scope: string | null
   target: Target
   message: string
-  evidence: Record<string, unknown>
+  evidence: NoInfer<FindingEvidence<C>>
   /** A different fingerprint counts as a change of the finding. Default: the evidence. */
   fingerprint?: string
   /** Additional targets for the finding's events, such as the owner. */
@@ -70,7 +71,7 @@ export interface FindingAbout {
 }
 
 /** Opens or updates a finding. Emits an event only when it appears or changes. */
-export const reportFinding = async (tx: Tx, finding: FindingAbout): Promise<void> => {
+export const reportFinding = async <C extends FindingCode>(tx: Tx, finding: FindingAbout<C>): Promise<void> => {
   const sighting = await sight(
     tx,
     {

@@ -4,6 +4,7 @@ import { among, forUpdate, rowsIn } from './bulk.ts'
 import type { FindingCode } from '../model/codes.ts'
 import type { FindingsTable } from './schema/sweeps.ts'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
+import type { FindingEvidence } from '../model/findings/evidence.ts'
 import type { Session, Tx } from './store.ts'
 import { storable } from './values.ts'
 
@@ -12,7 +13,7 @@ export type NewFinding = Pick<
   FindingRow,
   'code' | 'project' | 'scope' | 'target_type' | 'target_id' | 'target_name' | 'message' | 'fingerprint'
 > & {
-  evidence: Record<string, unknown>
+  evidence: FindingEvidence
   sweep?: SweepColumns
 }
 

@@ -1,7 +1,7 @@
 /** Records of groups that are newer than a restored backup, and the machines that have none. */
 import { uuidv7Hex } from '../lib/ids.ts'
 import type { AttemptId } from '../model/ids.ts'
-import type { Verdict } from '../model/sweep/verdict-case.ts'
+import { readEvidence, type RecordedVerdict } from '../model/findings/evidence.ts'
 import { attemptsOf, neverEnded, type AttemptRow } from './attempts.ts'
 import type { FindingRow } from './findings.ts'
 import { ledgerByRef } from './ledger.ts'
@@ -41,7 +41,7 @@ export const insertNewerAttempt = async (tx: Tx, name: string, attempt: NewerAtt
   return (result.numInsertedOrUpdatedRows ?? 0n) > 0n
 }
 
-export const storedVerdict = (row: FindingRow): Partial<Verdict> => (JSON.parse(row.evidence) as { verdict?: Verdict }).verdict ?? {}
+export const storedVerdict = (row: FindingRow): Partial<RecordedVerdict> => readEvidence(row).verdict ?? {}
 
 export const isUnrecorded = (row: FindingRow): boolean =>
   row.state === 'open' && storedVerdict(row).reason === 'contradiction.unknown-ref-of-ours'

@@ -3,6 +3,7 @@ import { sql } from 'kysely'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { memberText, resourceKey } from '../../model/removal/identity.ts'
 import { remainingOf, stoppedOf } from '../../model/removal/record.ts'
+import { readEvidence, membersOf } from '../../model/findings/evidence.ts'
 import { companionsOf, identityOf } from '../../store/attempts.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { rowsIn } from '../../store/bulk.ts'
@@ -12,7 +13,6 @@ import type { FindingRow } from '../../store/findings.ts'
 import { readInstallation } from '../../store/installation.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { resolveAbout } from '../record.ts'
-import { membersOf } from '../reports/member-snapshot.ts'
 
 interface Unverified {
   text: string
@@ -58,7 +58,7 @@ export const unverifiedOf = async (session: Session, backend: BackendRow): Promi
   )
   const orphans = findings.map((row) => {
     const resourceKeys = membersOf(row).map(({ location = '', nativeId = '' }) => resourceKey(provider, location, nativeId))
-    const { lease: leaseId = null } = JSON.parse(row.evidence) as { lease?: string }
+    const { lease: leaseId = null } = readEvidence(row)
     const instanceId = instanceIds.get(row.attempt_id) ?? ''
     return { text: row.target_id, target: { resourceKeys, instanceId, leaseId, project, scope: row.scope ?? '' } }
   })

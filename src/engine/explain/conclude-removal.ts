@@ -8,7 +8,6 @@ import { lostAccountStep } from '../../model/explain/outside-changes.ts'
 import { afterQuarantine, modeBlocks, reportOnlySteps } from '../../model/explain/sweep-outlook.ts'
 import { acceptedForMs } from '../../model/removal/after-call.ts'
 import { remedyText } from '../../model/keeping/report.ts'
-import type { SignCode } from '../../model/keeping/signs.ts'
 import { isUnderReview, remainingMachine } from '../../model/removal/backstop.ts'
 import { nextStep } from '../../model/removal/decide.ts'
 import { isSameMember, memberText } from '../../model/removal/identity.ts'
@@ -19,6 +18,7 @@ import { canWithdraw } from '../../model/removal/state.ts'
 import type { Facts } from '../../model/removal/steps.ts'
 import { awaitsAcknowledgement, isMissing } from '../../model/removal/stopped.ts'
 import { marginMs } from '../../model/settings/sweep.ts'
+import { readEvidence } from '../../model/findings/evidence.ts'
 import { waitsUntil } from '../../store/due.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { missingProvider } from '../context.ts'
@@ -124,7 +124,7 @@ const failing = (scene: Scene, row: RemovalRow, removal: Removal, at: number): A
 /** The removal's finding knows which signs keep it. */
 const keptRemedy = ({ owner }: Scene, row: RemovalRow): string => {
   const finding = owner.findings.find(({ code }) => code === 'kept' || code === 'kept-overdue')
-  const { signs = [], foreignIds } = JSON.parse(finding?.evidence ?? '{}') as { signs?: SignCode[]; foreignIds?: string[] }
+  const { signs = [], foreignIds } = finding ? readEvidence(finding) : {}
   return signs.length === 0 ? 'To allow deletion, remove the cause above.' : remedyText(signs, row.lease_id ?? row.instance_id, foreignIds)
 }
 

@@ -9,6 +9,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { findingCodes, needsManualReview, type FindingCode } from '../../model/codes.ts'
 import { lostAccountStep } from '../../model/explain/outside-changes.ts'
 import { keepsRestarting, restartsText, type Restarts } from '../../model/sweep/restarts.ts'
+import { readEvidence, resourcesOf } from '../../model/findings/evidence.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -20,13 +21,8 @@ import { explainStatus, providerOfTarget, statusesOf, subjectsOf } from './verdi
 import { withMembers } from './member.ts'
 import { loadOwner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
-import type { MemberSnapshot } from '../reports/member-snapshot.ts'
 import { inventoryNodes, settingsNode } from './coverage.ts'
 import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
-
-/** The resources that a sweep recorded in the finding. */
-const membersOf = (row: FindingRow): MemberSnapshot[] =>
-  ((JSON.parse(row.evidence) as { members?: MemberSnapshot[] }).members ?? []).filter((one) => one.kind !== undefined)
 
 const stuckRemovals = step('admin removals list --stuck', 'review the resource and the error')
 const chooseDatabase = step('admin installation', 'choose the primary database, with adopt or fork')
@@ -86,8 +82,8 @@ const meanings: Record<FindingCode, { verdict: string; next: readonly Step[] }> 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value))
 
 const evidenceNodes = (row: FindingRow): ExplanationNode[] =>
-  Object.entries(JSON.parse(row.evidence) as Record<string, unknown>)
-    .filter(([key]) => !['verdict', 'judgedAt', 'members', 'token', 'why', 'error', 'isRetagged'].includes(key))
+  Object.entries(readEvidence(row))
+    .filter(([key]) => !['verdict', 'judgedAt', 'members', 'token', 'why', 'error', 'isRetagged', 'cells'].includes(key))
     .map(([key, value]) => {
       const factNode = (text: string): ExplanationNode => node('finding', row.last_seen_at, text)
       if (!Array.isArray(value)) return factNode(`${key}: ${textOf(value)}`)
@@ -171,10 +167,10 @@ const explanationOf = (
 })
 
 const outlookOf = (row: FindingRow, next: readonly Step[], now: number): Outlook | undefined => {
-  const { plan, command } = JSON.parse(row.evidence) as { plan?: unknown; command?: string }
+  const { plan, command } = readEvidence(row)
   if (row.code === 'scope-stranded' && command !== undefined)
     return { standing: 'no-effect', next: [lostAccountStep(command), checkAccount] }
-  if (row.code === 'plan-waiting' && typeof plan === 'string') return approvalOutlook(plan, now)
+  if (row.code === 'plan-waiting' && plan !== undefined) return approvalOutlook(plan, now)
   if (row.code === 'contradiction') return outlooks.contradiction
   if (row.code === 'not-seen') return { causes: [{ condition: 'machine-missing', dueAt: now }], next }
   return needsManualReview.has(row.code as FindingCode) ? { standing: 'no-effect', notes: ['It needs manual review.'], next } : undefined
@@ -213,7 +209,7 @@ const isRetry = ({ condition }: Cause): boolean => condition === 'retry-succeeds
 
 /** A finding that a removal opened has that removal's outlook. */
 const withRemoval = (explained: Explained, row: FindingRow, scene: Scene | undefined): Explained => {
-  const { removal: id } = JSON.parse(row.evidence) as { removal?: string }
+  const { removal: id } = readEvidence(row)
   const removal = scene?.owner.removals.find((one) => one.id === id && !isOverRemoval(one.state))
   if (!scene || !removal) return explained
   const { heldBack, outlook } = concludeRemoval(scene, removal)
@@ -224,13 +220,7 @@ const withRemoval = (explained: Explained, row: FindingRow, scene: Scene | undef
 }
 
 export const explainFinding = async (session: Session, context: EngineContext, row: FindingRow, now: number): Promise<Explained> => {
-  const evidence = JSON.parse(row.evidence) as {
-    ref?: string
-    removal?: string
-    instance?: string
-    isRetagged?: boolean
-    restarts?: Restarts
-  }
+  const evidence = readEvidence(row)
   const ref = row.ref ?? ((evidence.removal ?? evidence.instance) === undefined ? undefined : evidence.ref)
   const owner = ref === undefined ? undefined : await loadOwner(session, ref, now)
   const mine = owner?.project === row.project ? owner : undefined
@@ -241,7 +231,7 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     const tree = conclusionNode(end, row.resolved_at ?? row.last_seen_at, [sightings(row), ...rest])
     return explanationOf(row, { ...end, tree })
   }
-  const [attempts, members] = [mine?.attempts ?? [], membersOf(row)]
+  const [attempts, members] = [mine?.attempts ?? [], resourcesOf(row)]
   const attempt = attempts.find((one) => one.id === row.attempt_id)
   const stops = scene ? blocksOfAttempt(scene, attempt ?? attempts.at(-1), members.length > 0 ? members : undefined) : []
   const provider = row.target_type === 'resource' ? providerOfTarget(row.target_id) : ''

@@ -4,7 +4,7 @@ import { enableDeleteMode, step } from '../../model/explain/next-step.ts'
 import { afterQuarantine, undecided } from '../../model/explain/sweep-outlook.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import { goneOf, identitiesOf } from '../../model/removal/record.ts'
-import { membersOf, type MemberSnapshot } from '../reports/member-snapshot.ts'
+import { readEvidenceOf, membersOf, type MemberSnapshot } from '../../model/findings/evidence.ts'
 import { keyOfAttempt, type Owner } from './owner.ts'
 import { providerNameOf, type Scene } from './scene.ts'
 import { node, type Conclusion, type Explained } from './types.ts'
@@ -13,7 +13,7 @@ const nameOf = ({ kind, nativeId }: Partial<Pick<MemberSnapshot, 'kind' | 'nativ
 
 /** Whether the finding includes the resource that an attempt recorded, and not only its companions. */
 export const showsRecorded = (finding: FindingRow, owner: Owner): boolean => {
-  const members = (JSON.parse(finding.evidence) as { members?: MemberSnapshot[] }).members ?? []
+  const members = membersOf(finding)
   return owner.attempts.some(
     (attempt) =>
       keyOfAttempt(providerNameOf(owner), attempt) === finding.target_id ||
@@ -56,9 +56,9 @@ export const withUnswept = (gone: Conclusion, scene: Scene, stops: readonly Bloc
   const { owner, mode } = scene
   const finding = owner.findings.find((row) => row.code === 'missing')
   if (!finding) return gone
-  const evidence = JSON.parse(finding.evidence) as { left?: string[]; untagged?: string[] }
+  const evidence = readEvidenceOf('missing', finding)
   const deleted = new Set(owner.removals.flatMap((row) => (row.state === 'gone' ? identitiesOf(row) : goneOf(row))).map(nameOf))
-  const remaining = (names: string[] = []): string[] => names.filter((name) => !deleted.has(name))
+  const remaining = (names: readonly string[] = []): string[] => names.filter((name) => !deleted.has(name))
   const [tagged, untagged] = [remaining(evidence.left), remaining(evidence.untagged)]
   const resolve = step(`findings resolve ${finding.id} --reason TEXT`, 'after deleting the resources manually at the provider')
   const base = { ...gone, text: `${finding.message}.` }

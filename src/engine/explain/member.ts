@@ -1,7 +1,7 @@
 /** Explains a listed resource and the facts behind its verdict, from a finding's evidence or a fresh read. */
 import type { ExplanationNode } from '../../model/explain/index.ts'
+import type { MemberSnapshot } from '../../model/findings/evidence.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
-import type { MemberSnapshot } from '../reports/member-snapshot.ts'
 import { node } from './types.ts'
 
 /** Attempts whose tokens may be named. */

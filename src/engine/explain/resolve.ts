@@ -23,6 +23,7 @@ import { isInState, type RemovalRow } from '../../store/removals.ts'
 import { liveBearers } from '../../store/slugs.ts'
 import { sweepById, type SweepRow } from '../../store/sweeps.ts'
 import { compare } from '../../model/sweep/group.ts'
+import { membersOf, readEvidenceOf } from '../../model/findings/evidence.ts'
 import type { Session } from '../../store/store.ts'
 import { seesProject, type Actor } from '../actor.ts'
 import { resolveSlug } from '../leases/name.ts'
@@ -114,7 +115,7 @@ const ofPlan = async (session: Session, id: string): Promise<Named> => {
     .where('code', '=', 'plan-waiting')
     .orderBy('last_seen_at', 'desc')
     .execute()
-  const row = rows.find((one) => (JSON.parse(one.evidence) as { plan?: string }).plan === id)
+  const row = rows.find((one) => readEvidenceOf('plan-waiting', one).plan === id)
   if (row) return { kind: 'finding', row }
   // A plan that was created on request has no finding, so explain its backend.
   const plan = await planById(session, id)
@@ -215,8 +216,7 @@ export const withMember = async (session: Session, nativeId: string): Promise<{ 
     .execute()
   return rows.flatMap((row) => {
     const provider = row.target_id.slice(0, row.target_id.indexOf('/'))
-    const members = (JSON.parse(row.evidence) as { members?: { nativeId: string; location: string }[] }).members ?? []
-    const member = members.find((one) => one.nativeId === nativeId)
+    const member = membersOf(row).find((one) => one.nativeId === nativeId)
     return member ? [{ key: `${provider}/${member.location}/${nativeId}`, row }] : []
   })
 }

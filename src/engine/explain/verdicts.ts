@@ -12,6 +12,7 @@ import { instancesByIds } from '../../store/instances.ts'
 import { openRemovalsOf, type RemovalRow } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
 import type { AttemptId } from '../../model/ids.ts'
+import { readEvidence } from '../../model/findings/evidence.ts'
 import type { EngineContext } from '../context.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { SweepReport } from '../sweep/report.ts'
@@ -24,8 +25,7 @@ export interface StoredVerdict {
 
 /** Null if the finding has no sweep verdict, or one that this version does not know. */
 export const storedVerdictOf = (row: FindingRow): StoredVerdict | null => {
-  const evidence = JSON.parse(row.evidence) as { verdict?: Omit<Verdict, 'reason'> & { reason?: string }; judgedAt?: number }
-  const { verdict, judgedAt } = evidence
+  const { verdict, judgedAt } = readEvidence(row)
   if (verdict?.reason === undefined || !Object.hasOwn(verdictReasons, verdict.reason)) return null
   return { verdict: { ...verdict, proofs: [] } as unknown as Verdict, judgedAt: judgedAt ?? row.last_seen_at }
 }

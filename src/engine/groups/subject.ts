@@ -5,8 +5,8 @@ import { rowsIn } from '../../store/bulk.ts'
 import { ledgerByRef } from '../../store/ledger.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { membersOf } from '../reports/member-snapshot.ts'
 import { isInUse, loadWatched, type Watched } from './watched.ts'
+import { membersOf } from '../../model/findings/evidence.ts'
 
 /** The members that sweeps have verified as orphaned or protected, by attempt id. */
 const reportedMembers = async (

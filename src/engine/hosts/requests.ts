@@ -6,6 +6,7 @@ import { findingsAbout } from '../../store/findings.ts'
 import { evidenceOf } from '../remove/request.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
 import type { HostView } from '../../model/wire/hosts.ts'
+import { readEvidenceOf } from '../../model/findings/evidence.ts'
 import type { Config } from '../../providers/contract.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
@@ -38,7 +39,7 @@ const viewOf = async (context: EngineContext, session: Session, host: HostRecord
   const at = instance.state === 'idle' ? await releaseAt(context, session, host, now) : null
   const removal = instance.state === 'terminating' ? (await removalsOfAttempt(session, attempt.id)).at(-1) : undefined
   const finding = (await findingsAbout(session, 'instance', instance.id)).find(({ state, code }) => state === 'open' && code === 'kept')
-  const by = removal?.held_by ?? (JSON.parse(finding?.evidence ?? '{}') as { by?: string }).by
+  const by = removal?.held_by ?? (finding && readEvidenceOf('kept', finding).by)
   const kept = by ? `its release is blocked by ${by}` : at
   return {
     id: instance.id,

@@ -9,7 +9,7 @@ import { event, reportFinding, resolveAbout, type FindingAbout } from '../record
 export const keptCodes = ['kept', 'kept-overdue', 'backstop-due'] as const
 
 /** Opens or updates the finding, resolves the other one, and repeats its event once a day unless it was dismissed. */
-export const reportKeptFinding = async (tx: Tx, finding: FindingAbout & { code: 'kept' | 'kept-overdue' }): Promise<void> => {
+export const reportKeptFinding = async (tx: Tx, finding: FindingAbout<'kept' | 'kept-overdue'>): Promise<void> => {
   const { code, target, project, message } = finding
   const open = (await findingsAbout(tx, target.type, target.id)).filter(({ state }) => state === 'open')
   const other = code === 'kept' ? 'kept-overdue' : 'kept'

@@ -3,6 +3,7 @@ import { redact } from '../../lib/redact.ts'
 import { explicitKeepLabel } from '../../model/keeping/explicit-label.ts'
 import { findSigns } from '../../model/keeping/rule.ts'
 import { signText } from '../../model/keeping/signs.ts'
+import { readEvidenceOf } from '../../model/findings/evidence.ts'
 import type { ListedResource } from '../../providers/contract.ts'
 import { listFindings } from '../../store/findings.ts'
 import { findProject } from '../../store/projects.ts'
@@ -28,7 +29,7 @@ export const reportForbiddenSigns = async (
   const { project } = backend
   if (provider.hasFixedLabels || (await store.read((session) => findProject(session, project)))?.allow_retain !== 0) return
   const open = await store.read((session) => listFindings(session, { project, state: 'open', codes: ['kept-overdue'], limit: 1000 }))
-  const reported = open.flatMap((row) => (JSON.parse(row.evidence) as { leasedRef?: string }).leasedRef ?? [])
+  const reported = open.flatMap((row) => readEvidenceOf('kept-overdue', row).leasedRef ?? [])
   for (const ref of new Set([...refs, ...reported])) {
     const group = await findGroup(context, ref, null)
     if (!group?.instance || group.removal || group.lease?.state !== 'active' || group.attempt.backend !== backend.name) continue

@@ -3,6 +3,7 @@ import { isLive } from '../../model/lease/index.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { absenceCause } from '../../model/removal/missing-member.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
+import type { MissingEvidence } from '../../model/findings/evidence.ts'
 import { updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
 import { unswept } from '../../store/findings.ts'
@@ -65,7 +66,12 @@ const failLiveLease = async (tx: Tx, lost: Lost, error: string): Promise<void> =
   await appendEvents(tx, [event(tx, 'lease.failed', { code, error }, { project: lease.project, targets: targetsOf(lost) })])
 }
 
-const reportMissing = async (tx: Tx, lost: Lost, message: string, evidence: object = {}): Promise<void> => {
+const reportMissing = async (
+  tx: Tx,
+  lost: Lost,
+  message: string,
+  evidence: Pick<MissingEvidence, 'left' | 'untagged'> = {},
+): Promise<void> => {
   const { instance, attempt } = lost
   await resolveAbout(tx, 'instance', [instance.id], 'not-seen')
   await resolveAbout(tx, 'instance', [instance.id], 'backstop-lost')

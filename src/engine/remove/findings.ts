@@ -3,6 +3,7 @@ import { resourceKey, type Identity } from '../../model/removal/identity.ts'
 import { identitiesOf, plannedOf } from '../../model/removal/record.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
 import type { FinishStep } from '../../model/removal/steps.ts'
+import { readEvidence } from '../../model/findings/evidence.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { findingsAbout, listFindings, openAmong, type About } from '../../store/findings.ts'
 import { lockInstances } from '../../store/instances.ts'
@@ -22,7 +23,7 @@ export const contradictedRemovals = async (session: Session, removals: readonly 
   const findings = []
   for (const project of new Set(removals.map((row) => row.project)))
     findings.push(...(await listFindings(session, { project, state: 'open', codes: ['contradiction'], limit: 5000 })))
-  const named = new Set(findings.map((row) => (JSON.parse(row.evidence) as { removal?: string }).removal))
+  const named = new Set(findings.map((row) => readEvidence(row).removal))
   const targets = new Set(findings.map((row) => `${row.scope} ${row.target_id}`))
   const isTarget = (row: RemovalRow): boolean =>
     keysOf(row, [...identitiesOf(row), ...plannedOf(row)]).some((key) => targets.has(`${row.scope} ${key}`))

@@ -1,8 +1,8 @@
 /** One worker's pass over a removal, and what its transactions share: locks, event targets and findings. */
-import type { FindingCode } from '../../model/codes.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { resourcesOf } from '../../model/removal/record.ts'
 import type { Facts } from '../../model/removal/steps.ts'
+import type { RemovalFindingEvidence } from '../../model/findings/evidence.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { lockIn, updateEach } from '../../store/bulk.ts'
 import { stillLocked } from '../../store/due.ts'
@@ -67,7 +67,13 @@ export const about = (
   ],
 })
 
-export const reportOnInstance = (tx: Tx, removal: RemovalRow, code: FindingCode, message: string, evidence: object = {}): Promise<void> =>
+export const reportOnInstance = (
+  tx: Tx,
+  removal: RemovalRow,
+  code: 'removal-stuck' | 'removal-needs-person' | 'unexplained-absence',
+  message: string,
+  evidence: Omit<RemovalFindingEvidence, 'ref' | 'removal'> = {},
+): Promise<void> =>
   reportFinding(tx, {
     code,
     project: removal.project,

@@ -2,6 +2,7 @@
 import { memberText } from '../../model/removal/identity.ts'
 import { remainingOf } from '../../model/removal/record.ts'
 import type { ReviewStep } from '../../model/removal/steps.ts'
+import { readEvidenceOf } from '../../model/findings/evidence.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
 import { findingsAbout } from '../../store/findings.ts'
@@ -18,8 +19,8 @@ const withManualRequest = async (tx: Tx, { removal, attempt }: Pass, { why, stop
   if (stopped?.code !== 'unexplained-absence') return why
   const findings = await findingsAbout(tx, 'instance', removal.instance_id)
   const finding = findings.findLast((one) => one.code === 'removal-needs-person' && one.state === 'open')
-  const evidence = JSON.parse(finding?.evidence ?? '{}') as { removal?: string; left?: string[]; told?: string[] }
-  const requested = evidence.removal === removal.id ? (evidence.told ?? evidence.left ?? []) : []
+  const evidence = finding && readEvidenceOf('removal-needs-person', finding)
+  const requested = evidence?.removal === removal.id ? (evidence.told ?? evidence.left ?? []) : []
   const missing = stopped.missing.filter((one) => one.nativeId !== null && requested.includes(one.nativeId))
   if (!finding || missing.length === 0) return why
   const remaining = remainingOf({ ...removal, stopped: JSON.stringify(stopped) }, identityOf(attempt))

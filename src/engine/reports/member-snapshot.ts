@@ -3,36 +3,17 @@ import { redact } from '../../lib/redact.ts'
 import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
 import { completeCell, type Inventory } from '../../model/sweep/inventory.ts'
 import { maskedValue } from '../../model/reports/filter.ts'
+import { membersOf, type FindingMember, type MemberSnapshot } from '../../model/findings/evidence.ts'
 import type { FindingRow } from '../../store/findings.ts'
-
-/** Optional fields are missing in findings that older versions wrote. */
-export interface MemberSnapshot {
-  kind: string
-  nativeId: string
-  location: string
-  immutableId?: string
-  facts?: Record<string, string>
-  name?: string
-  state?: string
-  createdAt?: number | null
-  fixedAttemptToken?: string | null
-  tags?: { installation: string | null; attempt: string | null }
-  attachedTo?: readonly string[]
-  /** Null: unreadable. */
-  labels?: Readonly<Record<string, string>> | null
-}
-
-export const membersOf = (row: Pick<FindingRow, 'evidence'>): Partial<MemberSnapshot>[] =>
-  (JSON.parse(row.evidence) as { members?: Partial<MemberSnapshot>[] }).members ?? []
 
 /** The finding's members that this inventory could not have shown. A failed page must not shrink a group (I5). */
 export const uncoveredMembers = (
   inventory: Inventory,
   row: Pick<FindingRow, 'evidence'>,
   listed: readonly MemberSnapshot[],
-): Partial<MemberSnapshot>[] =>
+): FindingMember[] =>
   membersOf(row).filter(
-    ({ location = '', kind = '', nativeId }) =>
+    ({ location, kind = '', nativeId }) =>
       completeCell(inventory, location, kind) === null && !listed.some((one) => one.kind === kind && one.nativeId === nativeId),
   )
 
@@ -57,7 +38,7 @@ export interface Recheck {
   why: string
   hidden: boolean
   /** The members that remain in the finding for this reason. */
-  members: readonly Partial<MemberSnapshot>[]
+  members: readonly FindingMember[]
 }
 
 /** By finding id. Null: every member is listed or gone. A missing entry was not checked. */

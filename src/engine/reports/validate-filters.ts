@@ -6,6 +6,7 @@ import { sql, type RawBuilder } from 'kysely'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseholdLabel } from '../../model/labels/index.ts'
 import { parseLabel, type ReportFilter } from '../../model/reports/filter.ts'
+import { membersOf } from '../../model/findings/evidence.ts'
 import { hasLabel } from '../../store/report-conditions.ts'
 import { listBackends } from '../../store/backends.ts'
 import { findProject, listProjects } from '../../store/projects.ts'
@@ -14,7 +15,6 @@ import type { Session } from '../../store/store.ts'
 import { listOwnersCalled } from '../../store/owner-names.ts'
 import { listedProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { membersOf } from './member-snapshot.ts'
 
 export interface Filters extends ReportFilter {
   project?: string | undefined

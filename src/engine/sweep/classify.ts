@@ -10,18 +10,18 @@ import { rewindOf, type Rewind } from '../../model/sweep/own-identity.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { classifyGroup } from '../../model/sweep/verdict.ts'
 import type { Verdict } from '../../model/sweep/verdict-case.ts'
+import type { FindingMember } from '../../model/findings/evidence.ts'
 import { evidenceOf } from '../../store/evidence.ts'
 import type { EngineContext } from '../context.ts'
 import { readOwnIdentity } from '../identity/own-identity.ts'
 import type { Listing } from './listing.ts'
-import type { MemberSnapshot } from '../reports/member-snapshot.ts'
 import type { SweepWork } from './load.ts'
 
 const groupsAStatement = 200
 
 export interface Classified {
   /** Members that protected the group earlier and cannot be listed now. Its finding must keep them. */
-  unlisted?: Partial<MemberSnapshot>[]
+  unlisted?: FindingMember[]
   /** `provider/location/native-id` of the group's leader. */
   target: string
   group: Group

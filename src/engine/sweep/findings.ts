@@ -6,11 +6,11 @@ import { fingerprintText, advance, type Quarantine } from '../../model/sweep/qua
 import { completeCell, countsFor, type Inventory } from '../../model/sweep/inventory.ts'
 import { reportDueAt } from '../../model/sweep/index.ts'
 import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
-import type { Fact } from '../../model/sweep/evidence.ts'
 import { fact, type Verdict } from '../../model/sweep/verdict-case.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { AttemptId, Ref, ScopeId } from '../../model/ids.ts'
-import { countRestart, keepsRestarting, restartsText, type Restarts } from '../../model/sweep/restarts.ts'
+import { countRestart, keepsRestarting, restartsText } from '../../model/sweep/restarts.ts'
+import { readEvidence, membersOf, type GroupEvidence } from '../../model/findings/evidence.ts'
 import type { Contradiction } from '../../providers/contract.ts'
 import { type FindingRow, markReported, unswept } from '../../store/findings.ts'
 import { rowsIn } from '../../store/bulk.ts'
@@ -19,9 +19,12 @@ import type { Session, Tx } from '../../store/store.ts'
 import { event, reportFinding, resolveAbout, type Target } from '../record.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, memberSnapshot, uncoveredMembers, type Recheck, type Rechecks } from '../reports/member-snapshot.ts'
+import { memberSnapshot, uncoveredMembers, type Recheck, type Rechecks } from '../reports/member-snapshot.ts'
 
-const codeOf = (verdict: Verdict): FindingCode | null => {
+/** The codes of findings about a classified group. */
+type GroupCode = 'orphan' | 'malformed-ref' | 'stuck' | 'left-behind' | 'protected' | 'contradiction'
+
+const codeOf = (verdict: Verdict): GroupCode | null => {
   if (!reasonOf(verdict.reason).finding) return null
   switch (verdict.kind) {
     case 'orphan':
@@ -118,7 +121,7 @@ const recordOne = async (
   tx: Tx,
   sweep: SweepContext,
   classified: Classified,
-  code: FindingCode,
+  code: GroupCode,
   before: FindingRow | undefined,
   recheck: Recheck | null,
 ): Promise<RecordedFinding> => {
@@ -137,7 +140,7 @@ const recordOne = async (
     ...(recheck?.members ?? []),
   ]
   const facts = recheck === null ? verdict.facts : [...verdict.facts, fact('listing', tx.now, recheck.why)]
-  const earlier = before && (JSON.parse(before.evidence) as { restarts?: Restarts }).restarts
+  const earlier = before && readEvidence(before).restarts
   const restarts = before && recorded.changed ? countRestart(earlier, membersOf(before), listed) : earlier
   await reportFinding(tx, {
     code,
@@ -259,8 +262,8 @@ const recordContradiction = async (
 }
 
 /** Keeps the verdict, and adds to its facts why the finding is still open. */
-const withWhy = (row: FindingRow, { why, hidden }: Recheck, now: number): Record<string, unknown> => {
-  const before = JSON.parse(row.evidence) as { verdict?: { facts: Fact[] }; unlisted?: string }
+const withWhy = (row: FindingRow, { why, hidden }: Recheck, now: number): GroupEvidence => {
+  const before = readEvidence(row)
   const facts = before.verdict?.facts.filter((one) => one.fact !== before.unlisted) ?? []
   const verdict = before.verdict && { verdict: { ...before.verdict, facts: [...facts, fact('listing', now, why)] } }
   return { ...before, ...verdict, unlisted: why, isRetagged: !hidden }
@@ -269,7 +272,7 @@ const withWhy = (row: FindingRow, { why, hidden }: Recheck, now: number): Record
 /** Keeps the finding of an unlisted resource open, with the reason. Its quarantine restarts with the next listing that shows it. */
 const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: Recheck): Promise<void> =>
   reportFinding(tx, {
-    code: row.code as FindingCode,
+    code: row.code as GroupCode,
     project: row.project,
     scope: row.scope,
     target: { type: row.target_type, id: row.target_id, name: row.target_name },
@@ -290,7 +293,7 @@ const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: R
 /** A listing that hides a member classifies only part of the group, so the finding and its quarantine stay unchanged. */
 const recordHidden = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: Recheck): Promise<void> =>
   reportFinding(tx, {
-    code: row.code as FindingCode,
+    code: row.code as GroupCode,
     project: row.project,
     scope: row.scope,
     target: { type: row.target_type, id: row.target_id, name: row.target_name },

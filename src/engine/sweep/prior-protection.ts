@@ -8,15 +8,15 @@ import { isBare } from '../../model/sweep/tag-shape.ts'
 import { conclude, fact, type Verdict } from '../../model/sweep/verdict-case.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { ScopeId } from '../../model/ids.ts'
+import { readEvidence, membersOf, type MemberSnapshot } from '../../model/findings/evidence.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { openFindingsOf } from './findings.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, memberSnapshot, uncoveredMembers, type MemberSnapshot } from '../reports/member-snapshot.ts'
+import { memberSnapshot, uncoveredMembers } from '../reports/member-snapshot.ts'
 
-const storedReason = (row: FindingRow): string | undefined =>
-  (JSON.parse(row.evidence) as { verdict?: { reason?: string } }).verdict?.reason
+const storedReason = (row: FindingRow): string | undefined => readEvidence(row).verdict?.reason
 
 /** The protection lasts until a label is read again, because the finding itself now records the member without labels. */
 const labelsLost = (row: FindingRow, { group }: Classified, { facts }: Verdict): Verdict | null => {

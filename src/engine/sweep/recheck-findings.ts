@@ -9,6 +9,7 @@ import { errorText, redact } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Inventory } from '../../model/sweep/inventory.ts'
 import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
+import { membersOf, type FindingMember } from '../../model/findings/evidence.ts'
 import type { OwnershipTags } from '../../providers/contract.ts'
 import { among } from '../../store/bulk.ts'
 import type { FindingRow } from '../../store/findings.ts'
@@ -18,13 +19,13 @@ import type { EngineContext } from '../context.ts'
 import { couldShow, openFindingsOf } from './findings.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, type MemberSnapshot, type Recheck, type Rechecks } from '../reports/member-snapshot.ts'
+import type { Recheck, Rechecks } from '../reports/member-snapshot.ts'
 
 const atOnce = 8
 /** Later sweeps check the rest. */
 const mostReads = 500
 
-type Member = Partial<MemberSnapshot> & { immutableId: string }
+type Member = FindingMember & { immutableId: string }
 
 /** The resource's current tags, which may have been changed, place it outside this project, and that verdict opens no finding. */
 const isUnmanaged = ({ verdict }: Classified): boolean =>

@@ -11,6 +11,7 @@ import { noProject } from '../../model/sweep/plans.ts'
 import { admit, entryOf, type Admitted, type Watched } from '../../model/prune/sweep/admit.ts'
 import { objectText, ruleTexts, swarmProvider, swarmScope, unitTarget, type PruneRemoval, type Unit } from '../../model/prune/sweep/unit.ts'
 import { advance } from '../../model/sweep/quarantine.ts'
+import { readEvidenceOf } from '../../model/findings/evidence.ts'
 import { appendEvents } from '../../store/events.ts'
 import { unswept, type FindingRow } from '../../store/findings.ts'
 import { activeHolds, type HoldRow } from '../../store/holds.ts'
@@ -41,7 +42,7 @@ export const openFindings = async (session: Session, place: PrunePlace): Promise
 }
 
 /** The unit as it was seen last. */
-export const unitIn = (row: FindingRow): Unit => JSON.parse(row.evidence) as Unit
+export const unitIn = (row: FindingRow): Unit => readEvidenceOf('undeclared', row)
 
 export const endFindings = (tx: Tx, targets: readonly string[]): Promise<void> => resolveAbout(tx, 'release', targets, 'undeclared')
 
@@ -58,7 +59,7 @@ const recordSighting = async (tx: Tx, sweep: Sweep, unit: Unit, before: FindingR
     target: { type: 'release', id: unitTarget(unit), name: release },
     alsoTargets: [applicationTarget(application)],
     message: `${release} of ${application}: ${ruleTexts[unit.rule]}; run "leasehold swarm explain ${release}" for the next step`,
-    evidence: { ...unit },
+    evidence: unit,
     fingerprint,
     sweep: {
       ...unswept,

@@ -3,9 +3,9 @@ import type { Client } from '../../../client/index.ts'
 import { classOfRefusal, classOfVerdict, obstaclesOf, type Obstacle } from '../../../model/backend-test/failures.ts'
 import { refusalOf } from '../../../model/removal/record.ts'
 import { isOpenRemoval } from '../../../model/removal/state.ts'
-import type { Verdict } from '../../../model/sweep/verdict-case.ts'
 import type { FindingView } from '../../../model/wire/index.ts'
 import type { SweepView } from '../../../model/wire/sweeps.ts'
+import { readEvidence } from '../../../model/findings/evidence.ts'
 import { wakeRow } from '../../../store/due.ts'
 import { unfinishedRemovals, type RemovalRow } from '../../../store/removals.ts'
 import { poll } from '../wait.ts'
@@ -44,7 +44,7 @@ export const sparedBy = async (client: Client, { verdicts }: SweepView, signal: 
   return findings.flatMap(({ ref, reason, evidence, message }) => {
     // A finding outlives its cause until a sweep has classified the group again.
     if (ref === null || reason === null || !verdicts[reason]) return []
-    const { verdict } = evidence as { verdict?: Verdict }
+    const { verdict } = readEvidence({ evidence })
     const cause = `${verdict?.facts.at(-1)?.fact ?? message} [${reason}]`
     return obstaclesOf(classOfVerdict(reason), cause).map((obstacle) => ({ ...obstacle, ref }))
   })

@@ -9,6 +9,7 @@ import { identityKey, named } from '../../../model/removal/identity.ts'
 import { discardRefusal } from '../../../model/keeping/discard-refusal.ts'
 import { ownerAndDeadline } from '../../../model/sweep/newer.ts'
 import type { KeepingView, SignView } from '../../../model/wire/keeping.ts'
+import { readEvidence } from '../../../model/findings/evidence.ts'
 import { discardOf, isNewerThanBackup, updateAttempt } from '../../../store/attempts.ts'
 import { listBackends, projectsSharing } from '../../../store/backends.ts'
 import { requestSweepOf } from '../../../store/cleanups.ts'
@@ -30,7 +31,7 @@ import { backstopPolicyOf } from '../../sweep/load.ts'
 const refOf = (found: Named): { ref: string | undefined; attemptId: string | null } => {
   if (found.kind === 'owner') return { ref: found.ref, attemptId: found.attemptId ?? null }
   if (found.kind !== 'finding') return { ref: undefined, attemptId: null }
-  return { ref: found.row.ref ?? (JSON.parse(found.row.evidence) as { ref?: string }).ref, attemptId: found.row.attempt_id }
+  return { ref: found.row.ref ?? readEvidence(found.row).ref, attemptId: found.row.attempt_id }
 }
 
 interface Subject {

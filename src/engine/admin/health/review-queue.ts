@@ -5,8 +5,8 @@ import { fingerprintOf, stoppedOf } from '../../../model/removal/record.ts'
 import { isOverRemoval } from '../../../model/removal/state.ts'
 import { awaitsAcknowledgement } from '../../../model/removal/stopped.ts'
 import { reviewCodes, reviewCommand, waitsForOperator, type ReviewFacts } from '../../../model/reports/review.ts'
-import type { Restarts } from '../../../model/sweep/restarts.ts'
 import type { ReviewQueueView } from '../../../model/wire/status.ts'
+import { readEvidence } from '../../../model/findings/evidence.ts'
 import { listFindings, type FindingRow } from '../../../store/findings.ts'
 import { removalsByIds } from '../../../store/removals.ts'
 import { everywhere, listStops } from '../../../store/stops.ts'
@@ -18,15 +18,6 @@ import { scopesOfProject } from '../access/scopes.ts'
 const mostItems = 20
 const pageSize = 1_000
 
-interface Evidence {
-  verdict?: { reason: string }
-  plan?: string
-  targets?: unknown[]
-  removal?: string
-  untagged?: unknown[]
-  restarts?: Restarts
-}
-
 interface Waiting extends Omit<ReviewFacts, 'removal'> {
   row: FindingRow
   removalId: string | null
@@ -34,7 +25,7 @@ interface Waiting extends Omit<ReviewFacts, 'removal'> {
 }
 
 const waitingOf = (context: EngineContext, row: FindingRow): Waiting[] => {
-  const evidence = JSON.parse(row.evidence) as Evidence
+  const evidence = readEvidence(row)
   const waiting: Waiting = {
     row,
     id: row.id,

@@ -1,24 +1,14 @@
 /** The owner, resource kinds and labels of findings, for report filters. */
 import type { ReportFacts } from '../../../model/reports/filter.ts'
+import { membersOf, readEvidence } from '../../../model/findings/evidence.ts'
 import { rowsIn } from '../../../store/bulk.ts'
 import type { FindingRow } from '../../../store/findings.ts'
 import type { LeaseRow } from '../../../store/leases.ts'
 import type { Session } from '../../../store/store.ts'
-import type { MemberSnapshot } from '../../reports/member-snapshot.ts'
 
 export const nothingKnown: ReportFacts = { owner: null, kinds: null, labels: null }
 
-interface Evidence {
-  members?: MemberSnapshot[]
-  ref?: unknown
-  lease?: unknown
-}
-
-const evidenceOf = (row: FindingRow): Evidence => JSON.parse(row.evidence) as Evidence
-const refOf = (row: FindingRow): string | null => {
-  const recorded = evidenceOf(row).ref
-  return row.ref ?? (typeof recorded === 'string' ? recorded : null)
-}
+const refOf = (row: FindingRow): string | null => row.ref ?? readEvidence(row).ref ?? null
 
 /** Finds each finding's lease through the ledger, which never forgets a ref's lease, or else through the finding's target. */
 const leasesOf = async (session: Session, rows: readonly FindingRow[]): Promise<Map<string, LeaseRow>> => {
@@ -86,7 +76,7 @@ export const findingFacts = async (session: Session, rows: readonly FindingRow[]
   const kinds = await kindsOf(session, rows, leases)
   return new Map(
     rows.map((row) => {
-      const members = evidenceOf(row).members ?? []
+      const members = membersOf(row)
       const lease = leases.get(row.id)
       const kind = kinds.get(row.id)
       // Older versions recorded no labels.
@@ -97,7 +87,7 @@ export const findingFacts = async (session: Session, rows: readonly FindingRow[]
         {
           owner: lease?.owner ?? null,
           ownerName: lease?.owner_name,
-          kinds: members.length > 0 ? members.map((member) => member.kind) : kind === undefined ? null : [kind],
+          kinds: members.length > 0 ? members.flatMap((member) => member.kind ?? []) : kind === undefined ? null : [kind],
           labels: seen ? members.map((member) => member.labels ?? null) : ofLease,
         },
       ]

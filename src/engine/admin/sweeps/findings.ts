@@ -5,6 +5,7 @@ import { LeaseholdError } from '../../../model/errors.ts'
 import { eligibleAt } from '../../../model/sweep/quarantine.ts'
 import type { FindingView } from '../../../model/wire/index.ts'
 import { shownBy, type ReportFilter, type Shown } from '../../../model/reports/filter.ts'
+import { readEvidence, readEvidenceOf } from '../../../model/findings/evidence.ts'
 import { rowsIn } from '../../../store/bulk.ts'
 import { listFindings as list, type FindingFilter, type FindingRow } from '../../../store/findings.ts'
 import type { Session } from '../../../store/store.ts'
@@ -37,7 +38,7 @@ const viewOf = (context: EngineContext, row: FindingRow, price: FindingView['pri
   price,
   target: { type: row.target_type, id: row.target_id, name: row.target_name },
   message: row.message,
-  evidence: JSON.parse(row.evidence) as Record<string, unknown>,
+  evidence: readEvidence(row),
   firstSeenAt: iso(row.first_seen_at),
   lastSeenAt: iso(row.last_seen_at),
   timesSeen: row.times_seen,
@@ -57,7 +58,7 @@ const viewer = async (context: EngineContext, session: Session, rows: readonly F
   const attempts = ids.length === 0 ? [] : await rowsIn(session, 'attempts', 'id', ids)
   const prices = new Map<string | null, FindingView['price']>(attempts.map((attempt) => [attempt.id, storedPrice(attempt)]))
   // An untracked resource has no attempt, so its sweep stored the price.
-  const own = (row: FindingRow): FindingView['price'] => (JSON.parse(row.evidence) as Pick<FindingView, 'price'>).price
+  const own = (row: FindingRow): FindingView['price'] => readEvidenceOf('untracked', row).price
   return (row) => viewOf(context, row, (row.code === 'untracked' ? own(row) : prices.get(pricedAttempt(row))) ?? null)
 }
 

@@ -1,6 +1,7 @@
 /** Overrides a failed inventory sanity check: for one backend, its next sweep, and exactly the counts that were shown. */
-import { countsText, type Expectation, type SanityOverride } from '../../../model/sweep/inventory.ts'
+import { countsText, type SanityOverride } from '../../../model/sweep/inventory.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
+import { readEvidenceOf } from '../../../model/findings/evidence.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { findBackend, listBackends } from '../../../store/backends.ts'
 import { findingsAbout } from '../../../store/findings.ts'
@@ -35,7 +36,7 @@ export const overrideInventoryCheck = async (context: EngineContext, actor: Acto
         'not_found',
         `backend "${backend.name}" has no failed inventory check to override; "leasehold sweep list" shows recent sweeps`,
       )
-    const counts = JSON.parse(finding.evidence) as Expectation
+    const counts = readEvidenceOf('counts-implausible', finding)
     const override: SanityOverride = { by: actor.name, reason, numbers: countsText(counts) }
     await tx.db
       .updateTable('cleanups')
