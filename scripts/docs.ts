@@ -5,7 +5,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { repoSchema } from '../src/leasing/repo/keys.ts'
-import { eventCodes, eventText, findingCodes, type EventCode, type EventPayload } from '../src/model/codes.ts'
+import { eventCodes, eventText, findingCodes, type EventCode, type EventPayload, type FindingCode } from '../src/model/codes.ts'
 import { keyTrust } from '../src/model/settings/trust.ts'
 import { environmentOf, resolveConfig, settingNames, shownValue, type SettingName, type Settings } from '../src/model/settings/config.ts'
 import { errorCodes } from '../src/model/errors.ts'
@@ -16,6 +16,7 @@ import { format } from 'oxfmt'
 import { configSchema } from './config-schema.ts'
 import { samples } from './event-samples.ts'
 import { wireTypes } from './wire-types.ts'
+import { findingResolutions } from '../src/model/findings/resolution.ts'
 
 /** What each setting is, in a sentence. */
 const settings: Record<SettingName, { flag: string | null; text: string }> = {
@@ -218,11 +219,12 @@ ${table(
 ## Findings
 
 A finding is one row per open problem. A repeated sighting increments \`timesSeen\`; a change emits \`finding.changed\`.
-See [Review findings](../guide/review.md) for what to do about each.
+See [Review findings](../guide/review.md) for what to do about each. A finding resolves itself only on a read that could have
+shown its cause, so a failed listing resolves none.
 
 ${table(
-  ['Code', 'Meaning'],
-  Object.entries(findingCodes).map(([name, text]) => [code(name), text]),
+  ['Code', 'Meaning', 'Resolves when'],
+  Object.entries(findingCodes).map(([name, text]) => [code(name), text, findingResolutions[name as FindingCode].when]),
 )}`
 
 const defaults = (): Settings => {

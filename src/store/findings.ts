@@ -245,6 +245,17 @@ export const findingsAbout = (session: Session, targetType: string | null, targe
     .orderBy('id')
     .execute()
 
+/** For targets that belong to one project, such as a backend. */
+export const openAbout = (session: Session, code: FindingCode, targetType: string, targetId: string): Promise<FindingRow | undefined> =>
+  session.db
+    .selectFrom('findings')
+    .selectAll()
+    .where('code', '=', code)
+    .where('target_type', '=', targetType)
+    .where('target_id', '=', targetId)
+    .where('state', '=', 'open')
+    .executeTakeFirst()
+
 export const findingById = (session: Session, id: string): Promise<FindingRow | undefined> =>
   session.db.selectFrom('findings').selectAll().where('id', '=', id).executeTakeFirst()
 

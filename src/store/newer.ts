@@ -62,25 +62,27 @@ export const unrecordedMachines = async ({ db }: Session): Promise<FindingRow[]>
   return [...byMachine.values()]
 }
 
-/** The backends that no sweep has listed since the adoption that requested it. */
-export const unsweptSince = ({ db }: Session, adoptedAt: number): Promise<{ project: string; provider: string }[]> =>
-  db
+/**
+ * The backends whose machines no sweep has listed in every location since the adoption that requested it. A denied kind matters only if it
+ * is the machines' own. A cell that a clean sweep has verified since then stays listed, so a later outage does not undo that.
+ */
+export const unsweptSince = async (
+  { db }: Session,
+  adoptedAt: number,
+  ownerKindOf: (provider: string) => string | undefined,
+): Promise<{ project: string; provider: string }[]> => {
+  const cells = await db
     .selectFrom('cleanups as c')
     .innerJoin('backends as b', (join) => join.onRef('b.project', '=', 'c.project').onRef('b.name', '=', 'c.backend'))
-    .select(['b.project', 'b.provider'])
+    .leftJoin('cells', (join) => join.onRef('cells.project', '=', 'c.project').onRef('cells.backend', '=', 'c.backend'))
+    .select(['c.id', 'b.project', 'b.provider', 'cells.kind', 'cells.state', 'cells.listed_at', 'cells.clean_at'])
     .where('c.enrolled_at', '<=', adoptedAt)
     .where('c.requested_at', '>=', adoptedAt)
-    .where((where) =>
-      where.not(
-        where.exists(
-          where
-            .selectFrom('cells')
-            .select('cells.kind')
-            .whereRef('cells.project', '=', 'c.project')
-            .whereRef('cells.backend', '=', 'c.backend')
-            .where('cells.state', '=', 'complete')
-            .where('cells.listed_at', '>=', adoptedAt),
-        ),
-      ),
-    )
     .execute()
+  const isSince = (at: number | null): boolean => at !== null && at >= adoptedAt
+  const unlisted = cells.filter(({ provider, kind, state, listed_at: listedAt, clean_at: cleanAt }) => {
+    const isEnough = state === 'complete' || (state === 'denied' && kind !== ownerKindOf(provider))
+    return !isSince(cleanAt) && !(isEnough && isSince(listedAt))
+  })
+  return [...new Map(unlisted.map(({ id, project, provider }) => [id, { project, provider }])).values()]
+}

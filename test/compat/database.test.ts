@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { sealAll } from '../../src/engine/background/seal.ts'
+import { membersOf, readEvidenceOf } from '../../src/model/findings/evidence.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import { migrations } from '../../src/store/migrations/index.ts'
 import { openStore } from '../../src/store/open.ts'
@@ -31,6 +32,16 @@ const cleanupStates = async ({ advance, get }: Coordinator): Promise<Record<stri
   for (let step = 0; step < 3; step++) await advance(150_000)
   const { leases } = await get<{ leases: LeaseView[] }>('/v1/leases')
   return Object.fromEntries(leases.map(({ slug, cleanup }) => [slug, cleanup?.state]))
+}
+
+const text = expect.any(String)
+const group = { verdict: { kind: text, reason: text, facts: expect.any(Array) }, members: expect.any(Array) }
+/** The fields that readers rely on, for each code that the fixtures have. */
+const storedEvidence = {
+  orphan: group,
+  contradiction: group,
+  'removal-needs-person': { ref: text, removal: text },
+  undeclared: { release: text, application: text, rule: text, uid: text, objects: expect.any(Array) },
 }
 
 describe.each(releases)('release %s', (release) => {
@@ -67,6 +78,21 @@ describe.each(releases)('release %s', (release) => {
     },
     'none',
   )
+})
+
+describe.each(releases)('the findings of release %s', (release) => {
+  it('decode to the types of their codes, and are listed and explained', async () => {
+    await withUpgraded(release, { prepare: markInPlace }, async ({ store, get, cli }) => {
+      const rows = await store.read(({ db }) => db.selectFrom('findings').selectAll().execute())
+      expect(rows.length).toBeGreaterThan(0)
+      for (const row of rows) {
+        expect(readEvidenceOf(row.code, row), row.code).toMatchObject(storedEvidence[row.code])
+        for (const member of membersOf(row)) expect(member).toMatchObject({ nativeId: text, location: text })
+        expect((await get(`/v1/findings/${row.id}`)).finding.evidence).toEqual(JSON.parse(row.evidence))
+        expect(await jsonOf(cli(`explain ${row.id} --json`))).toBeTruthy()
+      }
+    })
+  })
 })
 
 describe('the comparison with a release', () => {

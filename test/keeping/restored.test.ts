@@ -251,6 +251,21 @@ describe('a machine that is newer than the backup', () => {
     expect([await reasons(e), (await status(e)).notCounted]).toEqual([[newer], null])
   })
 
+  it.each([
+    ['machine', 'fail-page', expect.stringContaining('not listed or counted')],
+    ['machine', 'denied', expect.stringContaining('not listed or counted')],
+    ['ip', 'denied', null],
+  ])('is counted only once every region is listed (%s: %s in another region)', async (kind, effect, notCounted) => {
+    const e = await simulated({ locations: ['sim-a', 'sim-b'] })
+    await restored(e)
+    e.cloud.addFault({ operation: 'list', effect, kind, location: 'sim-b', count: null, lengthMs: null, page: null })
+    await adopt(e.engine)
+    expect([await reasons(e), (await status(e)).notCounted]).toEqual([expect.arrayContaining([newer]), notCounted])
+    e.cloud.clearFaults()
+    await e.sweep()
+    expect((await status(e)).notCounted).toBeNull()
+  })
+
   it('is recorded once its backend is added again', async () => {
     const e = await simulated()
     await restored(e)

@@ -57,7 +57,7 @@ export const unverifiedOf = async (session: Session, backend: BackendRow): Promi
     (await rowsIn(session, 'attempts', 'id', attemptIds)).map((row) => [row.id, row.instance_id]),
   )
   const orphans = findings.map((row) => {
-    const resourceKeys = membersOf(row).map(({ location = '', nativeId = '' }) => resourceKey(provider, location, nativeId))
+    const resourceKeys = membersOf(row).map(({ location, nativeId }) => resourceKey(provider, location, nativeId))
     const { lease: leaseId = null } = readEvidence(row)
     const instanceId = instanceIds.get(row.attempt_id) ?? ''
     return { text: row.target_id, target: { resourceKeys, instanceId, leaseId, project, scope: row.scope ?? '' } }

@@ -15,6 +15,7 @@ import { WaitsForBudget } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { periodic, type Periodic } from '../pipeline/periodic.ts'
 import { recordedDeadline } from '../keeping/deadline.ts'
+import { resolveAbout } from '../record.ts'
 import { lookAtMachine, byDeadline } from './look.ts'
 import { isInUse, loadWatched, type Watched } from '../groups/watched.ts'
 
@@ -67,6 +68,9 @@ export const createBackstopLoop = (context: EngineContext): BackstopLoop => {
 
   const consider = async (one: Watched, obstacles: Obstacles, now: number): Promise<number | null> => {
     const until = skipUntil(one, obstacles, now)
+    // The records show that the machine is gone, so no later read would end the warning about its backstop.
+    if (until === null && one.attempt.backstop === 'fixed')
+      await store.write((tx) => resolveAbout(tx, 'instance', [one.attempt.instance_id], 'backstop-due'))
     if (until !== 'read') return until
     try {
       await admit(context, one.provider, one.attempt, 'removalRead')

@@ -15,6 +15,7 @@ import { endMachine } from '../keeping/machine-gone.ts'
 import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout, type Target } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Leftovers } from './leftovers.ts'
+import { resolveKept } from '../keeping/findings.ts'
 
 export interface Lost {
   lease: LeaseRow | null
@@ -50,6 +51,7 @@ const terminate = async (tx: Tx, { instance, attempt }: Lost): Promise<void> => 
     .execute()
   await updateAttempt(tx, attempt.id, { outcome: 'absent', ended_at: tx.now })
   await closeOwners(tx, [instance.ref])
+  await resolveKept(tx, [instance.id])
 }
 
 const targetsOf = ({ lease, instance }: Lost): Target[] => [...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)]

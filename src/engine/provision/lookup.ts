@@ -37,6 +37,11 @@ const reportUnreadable = (tx: Tx, { instance, attempt }: ProvisionWork, unreadab
     evidence: { ref: instance.ref, attempt: attempt?.id ?? null, unreadable },
   })
 
+/** A complete lookup without a conflict ends the findings of earlier lookups. */
+const resolveLookups = async (tx: Tx, { instance }: ProvisionWork): Promise<void> => {
+  for (const code of ['stuck', 'contradiction'] as const) await resolveAbout(tx, 'instance', [instance.id], code)
+}
+
 /** @param unreadable resources that may be the box; empty if the lookup itself failed */
 export const applyUnclear = async (
   tx: Tx,
@@ -91,7 +96,7 @@ export const applyNotFound = async (
   const fresh = await reload(tx, lock, work)
   // A late response has settled the attempt meanwhile.
   if (fresh?.attempt?.outcome !== 'open') return retryAfter(tx, lock, work, 0)
-  await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
+  await resolveLookups(tx, fresh)
   const sighted = { ...fresh.attempt, absent_since: fresh.attempt.absent_since ?? tx.now, absent_count: fresh.attempt.absent_count + 1 }
   const absent = closesAttempt(fresh.attempt, provider, started)
   const closesNext = absent || closesAttempt({ ...fresh.attempt, absent_since: sighted.absent_since }, provider, { ...started, at: tx.now })
@@ -121,7 +126,7 @@ export const applyFound = async (
 ): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (fresh?.attempt?.outcome !== 'open') return retryAfter(tx, lock, work, 0)
-  await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
+  await resolveLookups(tx, fresh)
   await updateAttempt(tx, fresh.attempt.id, { ...identityColumns(found.resource), outcome: 'bound', ended_at: null })
   const attempt = (await attemptById(tx, fresh.attempt.id)) as AttemptRow
   const adopt = adoptable && fresh.wanted.kind === 'wanted' && fresh.wanted.replayable

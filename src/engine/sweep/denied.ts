@@ -1,4 +1,5 @@
 /** Reports each kind whose listing is denied, and resolves the finding when the kind can be listed again. */
+import { cellsNot, type Cell } from '../../model/sweep/inventory.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 import { unswept } from '../../store/findings.ts'
@@ -13,9 +14,13 @@ interface DeniedKind {
   permission: string
 }
 
+const keyOf = (work: SweepWork, { location, kind }: Cell): string => `${work.backend.provider}/${location}/${kind}`
+
 const deniedKinds = (work: SweepWork, inspected: Inspected): DeniedKind[] =>
-  inspected.inventory.cells.flatMap(({ location, kind, state }) =>
-    state.kind === 'denied' ? [{ key: `${work.backend.provider}/${location}/${kind}`, location, kind, permission: state.permission }] : [],
+  inspected.inventory.cells.flatMap((cell) =>
+    cell.state.kind === 'denied'
+      ? [{ key: keyOf(work, cell), location: cell.location, kind: cell.kind, permission: cell.state.permission }]
+      : [],
   )
 
 const knownKeys = async (session: Session, work: SweepWork): Promise<Set<string>> => {
@@ -51,12 +56,9 @@ export const recordDenied = async (tx: Tx, work: SweepWork, inspected: Inspected
       evidence: { permission },
       sweep: { ...unswept, backend: name },
     })
-  const now = new Set(denied.map(({ key }) => key))
-  await resolveAbout(
-    tx,
-    'kind',
-    [...known].filter((key) => !now.has(key)),
-    'denied-kind',
-  )
-  return [...now].filter((key) => !known.has(key)).length
+  // A listing that failed in another way does not show that the permission was granted.
+  const unlisted = new Set(cellsNot(inspected.inventory, 'complete').map((cell) => keyOf(work, cell)))
+  const granted = [...known].filter((key) => !unlisted.has(key))
+  await resolveAbout(tx, 'kind', granted, 'denied-kind', { project })
+  return denied.filter(({ key }) => !known.has(key)).length
 }

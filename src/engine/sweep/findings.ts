@@ -329,6 +329,8 @@ export const recordFindings = async (
   const undecided = new Set(
     classified.filter(({ verdict }) => ['inFlight', 'settling', 'unseen'].includes(verdict.kind)).map((one) => one.target),
   )
+  // Any other verdict shows that the create is no longer overdue.
+  const staysUndecided = (row: FindingRow): boolean => row.code !== 'stuck' && undecided.has(row.target_id)
   const hiding = Map.groupBy(
     before.filter((row) => rechecks.get(row.id)?.hidden === true),
     (row) => row.target_id,
@@ -357,9 +359,7 @@ export const recordFindings = async (
     stillOpen.add(key)
     await recordContradiction(tx, sweep, target, one)
   }
-  const unlisted = before.filter(
-    (row) => !stillOpen.has(`${row.code} ${row.target_id}`) && !undecided.has(row.target_id) && couldShow(sweep, row),
-  )
+  const unlisted = before.filter((row) => !stillOpen.has(`${row.code} ${row.target_id}`) && !staysUndecided(row) && couldShow(sweep, row))
   for (const row of unlisted) {
     const recheck = reportedNow.has(row.target_id) ? null : rechecks.get(row.id)
     if (recheck) await recordUnlisted(tx, sweep, row, recheck)

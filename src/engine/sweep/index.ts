@@ -40,6 +40,7 @@ import { inspect, type Inspection } from './run.ts'
 import type { Inspected } from './inspected.ts'
 import { recordSightings } from './sightings.ts'
 import { probeDenied } from './probe.ts'
+import { resolveConflicts } from './recheck-conflicts.ts'
 import { recordNewer } from './record-newer.ts'
 import { currentRewinds, recordStaleLedger, stoppedSince } from './stale-ledger.ts'
 import { recordUntracked } from './untracked.ts'
@@ -176,10 +177,11 @@ const recordInspected = async (
   if (work.backend.scope === null) await keepScope(tx, work, inspected)
   const sweep = { sweepId, work, inventory: inspected.inventory, scope: inspected.scope }
   const recorded = await recordFindings(tx, sweep, inspected.classified, inspected.listing.contradictions, inspected.rechecks)
+  await resolveConflicts(tx, work.backend.project, inspected.scope, inspected.endedConflicts)
   await recordSightings(tx, work, inspected.classified)
   await recordUntracked(tx, sweep, inspected.untracked)
   await recordOrphanCharges(tx, work, inspected)
-  await recordVanished(tx, work, inspected.vanished)
+  await recordVanished(tx, work, inspected.inventory, inspected.vanished)
   await recordSanityCheck(tx, work, inspected)
   await recordStaleLedger(tx, inspected.scope, rewinds)
   const newlyDenied = await recordDenied(tx, work, inspected)

@@ -1,6 +1,7 @@
 /** The result of listing and classifying the resources of one backend. */
 import type { Expectation, Inventory } from '../../model/sweep/inventory.ts'
 import type { VerdictReason } from '../../model/sweep/verdict-reasons.ts'
+import type { FindingRow } from '../../store/findings.ts'
 import type { Classified } from './classify.ts'
 import type { Listing } from './listing.ts'
 import type { Rechecks } from '../reports/member-snapshot.ts'
@@ -19,6 +20,8 @@ export interface Inspected {
   untracked: Untracked
   /** Earlier findings whose resources are not listed as managed. */
   rechecks: Rechecks
+  /** Findings from reads of boxes, whose conflict a repeated read no longer shows. */
+  endedConflicts: FindingRow[]
   verdicts: Partial<Record<VerdictReason, number>>
   /** Groups with verified ownership, tracked ones included. Copied tags must not raise a limit. */
   oursInScope: number

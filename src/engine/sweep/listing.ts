@@ -39,6 +39,8 @@ export interface Listing {
   /** Immutable ids of the resources without any label, by `cellKey`. */
   bare: Map<string, string[]>
   contradictions: Contradiction[]
+  /** Those that this sweep must not report, such as of a box that changed during the listing. Their findings stay as they are. */
+  unreported: Contradiction[]
   /** Resources with Leasehold's labels and no ref. They are reported, and never classified. `error`: some may be missing. */
   unreferenced: { resources: ObservedResource[]; error: string | null }
 }
@@ -114,6 +116,7 @@ export const listScope = async (
     unreadable: new Map(),
     bare: new Map(),
     contradictions: [],
+    unreported: [],
     unreferenced: { resources: [], error: null },
   }
   for await (const item of work.provider.list(locations, work.config, { signal })) {
@@ -145,7 +148,9 @@ export const listScope = async (
       }
     }
   }
-  listing.contradictions = await withKnownRefs(context, policy, listing)
+  const reportable = new Set(await withKnownRefs(context, policy, listing))
+  listing.unreported = listing.contradictions.filter((one) => !reportable.has(one))
+  listing.contradictions = [...reportable]
   listing.endedAt = await context.store.now()
   return listing
 }

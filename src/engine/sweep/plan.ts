@@ -19,6 +19,7 @@ import { membersIn, objectIn } from '../../model/removal/record.ts'
 import type { RemovalRequest } from '../remove/request.ts'
 import { isOrphanCause } from '../../model/removal/state.ts'
 import { shapeOfGroup, signsOfGroup } from '../../model/sweep/verdict-protection.ts'
+import { locationOfKey } from '../../model/findings/resolution.ts'
 import { openRemovals } from '../remove/open.ts'
 import { memberStates, type Classified } from './classify.ts'
 import { type RecordedFinding, fingerprintOf } from './findings.ts'
@@ -67,8 +68,8 @@ export const eligibleOrphans = (work: SweepWork, inventory: Inventory, recorded:
 /** Whether this inventory completely covers an entry's location. */
 export const countsIn =
   (work: SweepWork, inventory: Inventory) =>
-  ({ target }: PlanEntry): boolean =>
-    countsFor(inventory, target.split('/')[1] ?? '', work.provider.ownerKind)
+  ({ target }: Pick<PlanEntry, 'target'>): boolean =>
+    countsFor(inventory, locationOfKey(target), work.provider.ownerKind)
 
 /** The kind that names a group: its owner resource, or else the first of the others (see `eachGroup`). */
 const leaderKind = (kinds: readonly string[], ownerKind: string): string =>

@@ -42,7 +42,7 @@ const unlistedProtection = (
 ): Verdict | null => {
   const hidden = uncoveredMembers(inventory, row, listed)
   if (hidden.length === 0) return null
-  const names = hidden.map(({ kind = '', nativeId = '', location = '' }) => `${kind} ${nativeId} in ${location}`)
+  const names = hidden.map(({ kind = '', nativeId, location }) => `${kind} ${nativeId} in ${location}`)
   return conclude('protected.member-not-listed', [
     ...facts.slice(0, 1),
     fact('listing', row.last_seen_at, `${row.message} (finding ${row.id})`),

@@ -10,7 +10,8 @@ import type { ScopeId } from '../../model/ids.ts'
 import type { Inventory } from '../../model/sweep/inventory.ts'
 import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
 import { membersOf, type FindingMember } from '../../model/findings/evidence.ts'
-import type { OwnershipTags } from '../../providers/contract.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
+import type { Contradiction, OwnershipTags } from '../../providers/contract.ts'
 import { among } from '../../store/bulk.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
@@ -38,12 +39,13 @@ const keyOf = (one: { location?: string; kind?: string; immutableId?: string }):
 const provedCodes: ReadonlySet<string> = new Set(['orphan', 'left-behind'])
 
 /**
- * The keys (see `keyOf`) and tokens that this project's attempts recorded for these members, and the keys bound to active instances. An id
- * alone is not an identity.
+ * The keys (see `keyOf`) and tokens that this project's attempts recorded for these members, and the keys and tokens bound to active instances.
+ * An id alone is not an identity.
  */
 const recordsOf = async (session: Session, project: string, scope: string, members: readonly Member[]) => {
   const ids = [...new Set(members.map((one) => one.immutableId))]
-  if (ids.length === 0) return { keys: new Set<string>(), tokens: new Set<string>(), bound: new Set<string>() }
+  if (ids.length === 0)
+    return { keys: new Set<string>(), tokens: new Set<string>(), bound: new Set<string>(), boundTokens: new Set<string>() }
   const tokens = [...new Set(members.flatMap((one) => (one.fixedAttemptToken == null ? [] : [one.fixedAttemptToken])))]
   const rows = await session.db
     .selectFrom('attempts')
@@ -56,16 +58,25 @@ const recordsOf = async (session: Session, project: string, scope: string, membe
   const active = rows.filter((row) => row.state === 'provisioning' || row.state === 'idle' || row.state === 'busy')
   const keysOf = (some: typeof rows): Set<string> =>
     new Set(some.map(({ location, kind, immutable_id: id }) => keyOf({ location, kind: kind ?? '', immutableId: id ?? '' })))
-  return { keys: keysOf(rows), tokens: new Set(rows.map((row) => row.token)), bound: keysOf(active) }
+  return {
+    keys: keysOf(rows),
+    tokens: new Set(rows.map((row) => row.token)),
+    bound: keysOf(active),
+    boundTokens: new Set(active.map((row) => row.token)),
+  }
 }
 type Records = Awaited<ReturnType<typeof recordsOf>>
+
+/** A listing skips the machine of an active instance and the companions of its attempt, so they are not missing from it. */
+const isInUse = (member: Member, records: Records, ownerKind: string): boolean =>
+  records.bound.has(keyOf(member)) || (member.kind !== ownerKind && records.boundTokens.has(member.fixedAttemptToken ?? ''))
 
 const isManaged = (row: FindingRow, member: Member, records: Records): boolean =>
   provedCodes.has(row.code) ||
   records.keys.has(keyOf(member)) ||
   (member.fixedAttemptToken != null && records.tokens.has(member.fixedAttemptToken))
 
-const nameOf = ({ kind = 'resource', nativeId = '?' }: Member): string => `${kind} ${nativeId}`
+const nameOf = ({ kind = 'resource', nativeId }: Member): string => `${kind} ${nativeId}`
 
 type Tags = Pick<OwnershipTags, 'ref' | 'installation'>
 
@@ -77,7 +88,7 @@ const tagChange = ({ ref, installation }: Tags, own: Tags): string | null => {
 
 /** Null: the resource is gone, or another one has its name. */
 const readOne = async (work: SweepWork, scope: string, own: Tags, member: Member, signal: AbortSignal): Promise<Recheck | null> => {
-  const { location = '', kind = '', nativeId = '', immutableId, facts = {} } = member
+  const { location, kind = '', nativeId, immutableId, facts = {} } = member
   const identity = { scope: scope as ScopeId, location, kind, nativeId, immutableId, facts }
   const unknown = (error: string): Recheck => ({
     why: `${nameOf(member)} is no longer listed as managed, and a lookup by id failed: ${error}`,
@@ -112,13 +123,15 @@ export const recheckFindings = async (
   scope: string,
   inventory: Inventory,
   classified: readonly Classified[],
+  unreported: readonly Contradiction[],
   signal: AbortSignal,
 ): Promise<Rechecks> => {
   const rechecks: Map<string, Recheck | null> = new Map()
   const managed = classified.filter((one) => !isUnmanaged(one))
   const targets = new Set(managed.map((one) => one.target))
-  const open = (await context.store.read((session) => openFindingsOf(session, work, scope))).filter((row) =>
-    couldShow({ work, inventory }, row),
+  const stillShown = new Set(unreported.map((one) => resourceKey(work.backend.provider, one.location, one.nativeId)))
+  const open = (await context.store.read((session) => openFindingsOf(session, work, scope))).filter(
+    (row) => couldShow({ work, inventory }, row) && !stillShown.has(row.target_id),
   )
   // A member that is listed in another group is reported or tracked there.
   const seen = new Set(managed.flatMap((one) => one.group.members.map(({ resource }) => keyOf(resource))))
@@ -139,7 +152,7 @@ export const recheckFindings = async (
   )
   const asked = missing.map(({ row, members }) => ({
     row,
-    members: members.filter((one) => !records.bound.has(keyOf(one)) && isManaged(row, one, records)),
+    members: members.filter((one) => !isInUse(one, records, work.provider.ownerKind) && isManaged(row, one, records)),
   }))
   let reads = 0
   let next = 0

@@ -7,13 +7,14 @@ import { usedLocations } from '../../store/attempts.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { explainUnseen } from './exact-reads.ts'
-import { compareWithLedger, type Expected } from './expected.ts'
+import { compareWithLedger } from './expected.ts'
 import { expectationOf } from './sanity-check.ts'
 import { classifyAll, seal } from './classify.ts'
 import { listScope, type Listing } from './listing.ts'
 import { policyOf, type SweepWork } from './load.ts'
 import { withPower } from './sightings.ts'
 import { rememberProtection } from './prior-protection.ts'
+import { recheckConflicts } from './recheck-conflicts.ts'
 import { recheckFindings } from './recheck-findings.ts'
 import { findUntracked } from './untracked.ts'
 import { classifyVanished } from './vanished.ts'
@@ -62,9 +63,10 @@ const classifyListing = async (
   const listed = await rememberProtection(context, work, scope, inventory, await classifyAll(context, listing, inventory, policy))
   const classified = await withPower(work, listed, signal)
   const vanished = await classifyVanished(context, work, expected, inventory, reads, signal)
-  const rechecks = await recheckFindings(context, work, scope, inventory, classified, signal)
+  const rechecks = await recheckFindings(context, work, scope, inventory, classified, listing.unreported, signal)
+  const endedConflicts = await recheckConflicts(context, work, scope, inventory, signal)
   const untracked = await findUntracked(context, work, listing, classified, signal)
-  return { inventory, classified, vanished, untracked, rechecks, counts, expected }
+  return { inventory, classified, vanished, untracked, rechecks, endedConflicts, counts, expected }
 }
 
 /** Lists and classifies. Writes nothing. */
@@ -84,14 +86,14 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     return { kind: 'raised', startedAt, error: errorText(error) }
   }
   // A classification error fails the sweep like a listing error: it gets a report and backs off.
-  let rest: Pick<Inspected, 'inventory' | 'classified' | 'vanished' | 'untracked' | 'rechecks' | 'counts'> & { expected: Expected }
+  let rest: Awaited<ReturnType<typeof classifyListing>>
   try {
     rest = await classifyListing(context, work, scope, listing, policy, signal)
   } catch (error) {
     rethrowIfDeferred(error)
     return { kind: 'raised', startedAt: listing.startedAt, error: errorText(error) }
   }
-  const { inventory, classified, vanished, untracked, rechecks, counts, expected } = rest
+  const { inventory, classified, vanished, untracked, rechecks, endedConflicts, counts, expected } = rest
   const verdicts: Inspected['verdicts'] = {}
   for (const { verdict } of classified) verdicts[verdict.reason] = (verdicts[verdict.reason] ?? 0) + 1
   const may = classified.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
@@ -106,6 +108,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     vanished,
     untracked,
     rechecks,
+    endedConflicts,
     verdicts,
     oursInScope: listing.tracked + managed,
     mayBeManaged: listing.tracked + may,

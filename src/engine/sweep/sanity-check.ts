@@ -1,9 +1,12 @@
 /** The inputs of the inventory sanity check: the ledger, earlier listings, exact reads and any operator override. */
 import { cellKey, countsText, overriddenBy, type Expectation, type SanityOverride } from '../../model/sweep/inventory.ts'
 import { tagShape, type TagsNow } from '../../model/sweep/tag-shape.ts'
+import { readEvidenceOf } from '../../model/findings/evidence.ts'
+import { listedCells, recounts } from '../../model/findings/resolution.ts'
 import { cellsOf } from '../../store/cells.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'
+import { openAbout } from '../../store/findings.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 import type { ExactReads } from './exact-reads.ts'
 import type { Expected } from './expected.ts'
@@ -65,9 +68,15 @@ const backendTarget = (work: SweepWork) => ({
 
 /** Reports a failed check with its exact counts. An override applies only to those counts. */
 export const recordSanityCheck = async (tx: Tx, work: SweepWork, inspected: Inspected): Promise<void> => {
-  const { guard } = inspected.inventory
+  const { inventory } = inspected
+  const { guard } = inventory
   const target = backendTarget(work)
-  if (guard.kind !== 'tripped') return resolveAbout(tx, 'backend', [target.id], 'counts-implausible')
+  if (guard.kind !== 'tripped') {
+    const open = await openAbout(tx, 'counts-implausible', 'backend', target.id)
+    if (open && recounts(inventory, readEvidenceOf('counts-implausible', open).cells))
+      await resolveAbout(tx, 'backend', [target.id], 'counts-implausible')
+    return
+  }
   const { overriddenBy: _, ...counts } = inspected.counts
   await reportFinding(tx, {
     code: 'counts-implausible',
@@ -75,7 +84,7 @@ export const recordSanityCheck = async (tx: Tx, work: SweepWork, inspected: Insp
     scope: inspected.scope,
     target,
     message: `${guard.why}, so no resource is treated as absent`,
-    evidence: { rule: guard.rule, ...counts },
+    evidence: { rule: guard.rule, ...counts, cells: listedCells(inventory) },
     fingerprint: countsText(counts),
   })
 }

@@ -3,6 +3,8 @@ import { completeCell, type Inventory } from '../../model/sweep/inventory.ts'
 import { advanceAbsence, missing, type Absence } from '../../model/sweep/missing.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { AttemptId, InstanceId, Ref } from '../../model/ids.ts'
+import { readEvidenceOf } from '../../model/findings/evidence.ts'
+import { coversMachine } from '../../model/findings/resolution.ts'
 import { attemptById } from '../../store/attempts.ts'
 import { lockInstances } from '../../store/instances.ts'
 import { lockLeases } from '../../store/leases.ts'
@@ -86,7 +88,7 @@ const end = async (tx: Tx, work: SweepWork, { unseen, left }: Vanished): Promise
   if (attempt) await applyLost(tx, { lease: lease ?? null, instance, attempt, reason: null }, { left, mode: work.settings.mode.value })
 }
 
-export const recordVanished = async (tx: Tx, work: SweepWork, vanished: readonly Vanished[]): Promise<void> => {
+export const recordVanished = async (tx: Tx, work: SweepWork, inventory: Inventory, vanished: readonly Vanished[]): Promise<void> => {
   for (const one of vanished) {
     const { unseen, absence, proved } = one
     if (proved) await end(tx, work, one)
@@ -114,13 +116,14 @@ export const recordVanished = async (tx: Tx, work: SweepWork, vanished: readonly
   const still = new Set(vanished.map((one) => one.unseen.instance.id as InstanceId))
   const open = await tx.db
     .selectFrom('findings')
-    .select('target_id')
+    .select(['code', 'target_id', 'evidence'])
     .where('project', '=', work.backend.project)
     .where('backend', '=', work.backend.name)
     .where('code', '=', 'not-seen')
     .where('state', '=', 'open')
     .execute()
-  const seen = open.map((row) => row.target_id as InstanceId).filter((id) => !still.has(id))
+  const covered = open.filter((row) => coversMachine(inventory, readEvidenceOf('not-seen', row).resource, work.provider.ownerKind))
+  const seen = covered.map((row) => row.target_id as InstanceId).filter((id) => !still.has(id))
   if (seen.length > 0) await tx.db.updateTable('instances').set({ not_found_since: null }).where('id', 'in', seen).execute()
   await resolveAbout(tx, 'instance', seen, 'not-seen')
 }

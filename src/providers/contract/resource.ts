@@ -19,6 +19,8 @@ export interface CallContext {
   bootAgeMs?: number
   /** The caller excludes a removal, so the read may create what it needs to reach the labels in a box's remains. */
   readsRemains?: boolean
+  /** The native id of a contradiction that an earlier read showed. Report it while it exists, even if nothing links it to the box any more. */
+  reported?: string
   /** The lease's holder wants the labels of its direct box. No removal relies on this read, so the box itself may answer it. */
   isForHolder?: boolean
   /**

@@ -26,7 +26,7 @@ import { parseImmutableId } from './identity.ts'
 import { initStateOf } from './inspect.ts'
 import { listBoxResources } from './list.ts'
 import { locate } from './locate.ts'
-import { findBoxes, readBoxOf } from './look.ts'
+import { findBoxes, readBoxOf, withReported } from './look.ts'
 import { ensureMachineId } from './machine.ts'
 import { removeBox } from './remove.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
@@ -121,9 +121,9 @@ export const createProcessProvider = ({ dataFolder, installation, environment }:
         return { kind: 'incomplete', why: errorText(error) }
       }
     },
-    async read(resource, _config, { signal }) {
+    async read(resource, _config, { signal, reported }) {
       try {
-        return await readBoxOf(dataFolder, scopeHere(), resource, signal)
+        return withReported(await readBoxOf(dataFolder, scopeHere(), resource, signal), reported)
       } catch (error) {
         return { kind: 'unknown', error: errorText(error) }
       }

@@ -1,5 +1,6 @@
 /** The two reads: everything that carries a ref, and one box by its identity. */
 import { lstatSync } from 'node:fs'
+import { processStat } from '../../lib/host.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, FindOutcome, ReadOutcome, ResourceIdentity } from '../contract.ts'
 import { type Box, listBoxes, readBox } from './folder.ts'
@@ -99,4 +100,13 @@ export const readBoxOf = async (
   const found = foundOf(inspection, scope)
   // Returns the requested identity, because a box whose start was never seen is known by its token.
   return { kind: 'present', found: { ...found, resource: { ...found.resource, immutableId: resource.immutableId } }, contradictions }
+}
+
+/** Only the box's folder links an untagged process to it. Once that is deleted, a process that was reported must be read by its pid. */
+export const withReported = (read: ReadOutcome, reported: string | undefined): ReadOutcome => {
+  if (read.kind !== 'absent' || reported === undefined || !/^pid:\d+$/.test(reported)) return read
+  const pid = Number(reported.slice('pid:'.length))
+  if (processStat(pid)?.alive !== true) return read
+  const stray = { nativeId: reported, location: localLocation, why: `process ${pid} is still running` }
+  return { ...read, contradictions: [...read.contradictions, stray] }
 }

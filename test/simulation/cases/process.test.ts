@@ -2,10 +2,13 @@
  * Ownership checks on real local processes in delete mode. A process with no ref, an unknown ref, another installation's id or a live box's
  * copied ref is not touched, and the copy is reported.
  */
+import { mkdirSync, rmSync } from 'node:fs'
 import { afterEach, describe, expect, it } from 'vitest'
 import { requestSweep } from '../../../src/engine/admin/index.ts'
 import type { Engine } from '../../../src/engine/engine.ts'
 import { installationOf } from '../../../src/engine/installation/index.ts'
+import { getLease, releaseLease } from '../../../src/engine/leases/index.ts'
+import { reportContradictions } from '../../../src/engine/record.ts'
 import { processStat } from '../../../src/lib/host.ts'
 import type { LeaseView, SweepView } from '../../../src/model/wire/index.ts'
 import { createProcessProvider } from '../../../src/providers/process/index.ts'
@@ -115,6 +118,48 @@ describe.skipIf(process.platform !== 'linux')('real processes', () => {
       // The finding is resolved when the copy exits.
       process.kill(copy, 'SIGKILL')
       await until(() => !alive(copy), 'the copy has ended')
+      await one.sweep()
+      expect(await one.told()).toEqual([])
+    })
+
+    const release = async (one: World, lease: LeaseView): Promise<void> => {
+      await releaseLease(one.engine.context, root, lease.id, { delete: true })
+      await until(async () => (await getLease(one.engine.context, root, lease.id)).cleanup.state === 'gone', 'the box is deleted')
+    }
+
+    it('a tagged process that outlives its box is reported until a sweep finds that it has exited', async () => {
+      const one = await fresh()
+      const { lease, environment } = await one.box()
+      const copy = await one.outside(environment)
+      await release(one, lease)
+      expect(await one.told()).toEqual([`contradiction pid:${copy}`])
+      process.kill(copy, 'SIGKILL')
+      await until(() => !alive(copy), 'the copy has ended')
+      await one.sweep()
+      expect(await one.told()).toEqual([])
+    })
+
+    it("a deleted box's folder and untagged process, which no listing shows, are reported for as long as they exist", async () => {
+      const one = await fresh()
+      const { lease, folder } = await one.box()
+      await release(one, lease)
+      const pid = await one.outside({})
+      const elsewhere = `${one.boxes.dataFolder}/elsewhere`
+      mkdirSync(elsewhere)
+      await one.store.write(async (tx) => {
+        const attempt = await tx.db.selectFrom('attempts').selectAll().executeTakeFirstOrThrow()
+        await tx.db
+          .updateTable('attempts')
+          .set({ facts: attempt.facts.replace(folder, elsewhere) })
+          .execute()
+        const left = [`folder:${lease.cloudID}`, `pid:${pid}`].map((nativeId) => ({ nativeId, location: attempt.location, why: 'left' }))
+        await reportContradictions(tx, { ...attempt, provider: 'process', id: attempt.instance_id }, left)
+      })
+      await sweepOut(one)
+      expect(await one.told()).toEqual([`contradiction folder:${lease.cloudID}`, `contradiction pid:${pid}`])
+      rmSync(elsewhere, { recursive: true })
+      process.kill(pid, 'SIGKILL')
+      await until(() => !alive(pid), 'the process has ended')
       await one.sweep()
       expect(await one.told()).toEqual([])
     })

@@ -5,6 +5,7 @@
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { openSqliteStore } from '../../../src/store/sqlite/index.ts'
 import type { Store } from '../../../src/store/store.ts'
+import { memberKind, ownerKind } from './things.ts'
 
 export interface Violation {
   invariant: string
@@ -79,6 +80,16 @@ const triggers = [
   )}`,
   `create trigger world_rewrites_audit after update of body, kind, at on audit ${when('1', 'I7', "'audit record ' || old.id || ' was rewritten'")}`,
   `create trigger world_drops_audit before delete on audit ${when('1', 'I7', "'audit record ' || old.id || ' was deleted'")}`,
+  // The findings that the current transaction has resolved. Each transaction begins by naming its engine.
+  'create table world_resolved (code text not null, target text not null)',
+  'create trigger world_begins after update of who on world begin delete from world_resolved; end',
+  `create trigger world_resolves after update of state on findings when old.state = 'open' and new.state = 'resolved'
+    begin insert into world_resolved values (old.code, old.target_id); end`,
+  // A sweep writes its report last. A denied kind needs its own listing, and every other finding that of the machines.
+  `create trigger world_blind after update of certificate on sweeps begin
+    insert into violations select 'blind resolution', 'a sweep resolved ' || code || ' on ' || target || ' without a complete listing'
+    from world_resolved where not exists (select 1 from json_each(new.certificate, '$.cells') where json_extract(value, '$.state') = 'complete'
+      and json_extract(value, '$.kind') = iif(code = 'denied-kind' and target like '%/${memberKind}', '${memberKind}', '${ownerKind}')); end`,
   ...queues.flatMap((table) => [
     `create trigger world_fence_${table} after update of lock_fence on ${table} ${when(
       'new.lock_fence < old.lock_fence',

@@ -195,6 +195,28 @@ export const mutants: readonly Named[] = [
     mutant: rowsAs(/from "backends"/, (row) => ('config' in row ? { ...row, config: '{"onMissingMember":"stop"}' } : row)),
   },
   {
+    breaks: 'stale finding',
+    who: 'keeps reporting a denied kind that it can list again',
+    seed: 2,
+    mutant: {
+      store: between(async (query, go) =>
+        /"target_id" in/.test(query.sql) && query.parameters.includes('denied-kind') ? nothing : go(query),
+      ),
+    },
+  },
+  {
+    breaks: 'blind resolution',
+    who: 'resolves the findings about orphans in every sweep',
+    seed: 5,
+    mutant: {
+      store: between(async (query, go) => {
+        const resolve = "update findings set state = 'resolved' where code = 'orphan' and last_seen_at < (select frozen_ms from clock)"
+        if (query.sql.startsWith('insert into "sweeps"')) await go({ ...query, sql: resolve, parameters: [] })
+        return go(query)
+      }),
+    },
+  },
+  {
     breaks: 'explain',
     who: 'explains a hold without its end',
     seed: 30,

@@ -12,6 +12,7 @@ import { lyingCloud, providerName, type Nature } from './cloud.ts'
 import { makeCrew, type Mutant } from './crew.ts'
 import { nextDueAt, type Violation, type WorldDatabase } from './database.ts'
 import { judgeEnd } from './end.ts'
+import { judgeFindings } from './findings.ts'
 import { checkForecasts } from './forecasts.ts'
 import { makePool } from './pools.ts'
 import { chanceOf, type Chance } from './random.ts'
@@ -222,7 +223,9 @@ export const playWorld = async (
       if (nature.backstop) await wait(2_400_000, false)
       if (reviewed) await lookThrough()
       await calmDown()
-      await judgeEnd({ database, universe, cloud, watch, people, settings, routine, startedAt: t0, now })
+      const world = { database, universe, cloud, watch, people, settings, routine, startedAt: t0, now }
+      await judgeEnd(world)
+      if (mode !== 'off' && watch.violations.length === 0) await judgeFindings(world)
     }
     const [rows] = database.rows<{ swept: number; removed: number; found: number; vanished: number; unanswered: number }>(
       "select (select count(*) from sweeps) as swept, (select count(*) from audit where kind = 'intent') as removed, (select count(*) from removals where cause like 'orphan.%') as found, (select count(*) from removals where cause = 'vanished') as vanished, (select count(*) from audit where kind = 'proof' and body like '%had no answer%') as unanswered",

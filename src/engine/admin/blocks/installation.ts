@@ -48,7 +48,8 @@ const isSwept = (context: EngineContext, provider: string): boolean =>
 export const readNotCounted = async (session: Session, context: EngineContext, actor: Actor): Promise<string | null> => {
   if ((await visibleStops(session, actor)).length > 0) return unlistedBoxesText
   const adoptedAt = (await readInstallation(session))?.adopted_at ?? null
-  const unswept = adoptedAt === null ? [] : await unsweptSince(session, adoptedAt)
+  const ownerKindOf = (provider: string): string | undefined => context.providers.get(provider)?.ownerKind
+  const unswept = adoptedAt === null ? [] : await unsweptSince(session, adoptedAt, ownerKindOf)
   if (unswept.some(({ project, provider }) => seesProject(actor, project) && isSwept(context, provider))) return unlistedBoxesText
   const scopes = actor.project === null ? null : await scopesOfProject(session, actor.project)
   const unrecorded = (await unrecordedMachines(session)).filter(({ scope }) => scopes?.has(scope ?? '') ?? true)

@@ -12,7 +12,7 @@ import type { Session } from '../../../store/store.ts'
 import { ownerOf, requireApprover, requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../reports/validate-filters.ts'
-import { event } from '../../record.ts'
+import { event, resolveAbout } from '../../record.ts'
 import { readObstacles } from '../../../store/obstacles.ts'
 import { droppedOf, entriesOf, planTargets, writePlan } from '../../sweep/approved.ts'
 import { dryRun } from '../../sweep/dry-run.ts'
@@ -23,7 +23,9 @@ import { requestSweepOf } from '../../../store/cleanups.ts'
 import { backendsFor, workFor, type SweepInput } from './sweeps.ts'
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
 import { joinWait } from '../../../model/sweep/approval-wait.ts'
+import { readEvidenceOf } from '../../../model/findings/evidence.ts'
 import { lockScope } from '../../../store/scopes.ts'
+import { openAbout } from '../../../store/findings.ts'
 import { loadWait, planPlace, saveWait } from '../../sweep/approval-wait.ts'
 import { refOf } from '../../sweep/plan.ts'
 
@@ -206,6 +208,9 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
       .set({ state: 'approved', approved_by: actor.name, approved_at: tx.now, approval_reason: reason })
       .where('id', '=', id)
       .execute()
+    const backendId = `${row.project}/${row.backend}`
+    const finding = await openAbout(tx, 'plan-waiting', 'backend', backendId)
+    if (finding && readEvidenceOf('plan-waiting', finding).plan === id) await resolveAbout(tx, 'backend', [backendId], 'plan-waiting')
     const removals = entriesOf(row)
     const payload = { removals: removals.length, reason }
     await appendEvents(tx, [event(tx, 'plan.approved', payload, { project: projectOf(row), actor: actor.name, targets: planTargets(row) })])
