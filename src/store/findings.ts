@@ -4,6 +4,7 @@ import { among, forUpdate, rowsIn } from './bulk.ts'
 import type { FindingCode } from '../model/codes.ts'
 import type { FindingsTable } from './schema/sweeps.ts'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
+import type { FindingEvidence } from '../model/findings/evidence.ts'
 import type { Session, Tx } from './store.ts'
 import { storable } from './values.ts'
 
@@ -12,7 +13,7 @@ export type NewFinding = Pick<
   FindingRow,
   'code' | 'project' | 'scope' | 'target_type' | 'target_id' | 'target_name' | 'message' | 'fingerprint'
 > & {
-  evidence: Record<string, unknown>
+  evidence: FindingEvidence
   sweep?: SweepColumns
 }
 
@@ -243,6 +244,17 @@ export const findingsAbout = (session: Session, targetType: string | null, targe
     .orderBy('last_seen_at')
     .orderBy('id')
     .execute()
+
+/** For targets that belong to one project, such as a backend. */
+export const openAbout = (session: Session, code: FindingCode, targetType: string, targetId: string): Promise<FindingRow | undefined> =>
+  session.db
+    .selectFrom('findings')
+    .selectAll()
+    .where('code', '=', code)
+    .where('target_type', '=', targetType)
+    .where('target_id', '=', targetId)
+    .where('state', '=', 'open')
+    .executeTakeFirst()
 
 export const findingById = (session: Session, id: string): Promise<FindingRow | undefined> =>
   session.db.selectFrom('findings').selectAll().where('id', '=', id).executeTakeFirst()

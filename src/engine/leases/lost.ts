@@ -2,6 +2,7 @@
 import { resourceKey } from '../../model/removal/identity.ts'
 import { absenceCause } from '../../model/removal/missing-member.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
+import type { MissingEvidence } from '../../model/findings/evidence.ts'
 import { updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { unswept } from '../../store/findings.ts'
 import { type InstanceRow, terminateInstances } from '../../store/instances.ts'
@@ -12,6 +13,7 @@ import { instanceTarget, leaseTarget, reportFinding, resolveAbout, type Target }
 import { openRemovals } from '../remove/open.ts'
 import { failLease } from '../fail-lease.ts'
 import type { Leftovers } from './leftovers.ts'
+import { resolveKept } from '../keeping/findings.ts'
 
 export interface Lost {
   lease: LeaseRow | null
@@ -45,7 +47,12 @@ const failAsMissing = async (tx: Tx, lost: Lost, error: string): Promise<void> =
   if (lost.lease) await failLease(tx, lost.lease, { code: 'resource_missing', error }, { targets: targetsOf(lost) })
 }
 
-const reportMissing = async (tx: Tx, lost: Lost, message: string, evidence: object = {}): Promise<void> => {
+const reportMissing = async (
+  tx: Tx,
+  lost: Lost,
+  message: string,
+  evidence: Pick<MissingEvidence, 'left' | 'untagged'> = {},
+): Promise<void> => {
   const { instance, attempt } = lost
   await resolveAbout(tx, 'instance', [instance.id], 'not-seen')
   await resolveAbout(tx, 'instance', [instance.id], 'backstop-lost')
@@ -88,6 +95,7 @@ export const applyLost = async (tx: Tx, lost: Lost, forSweeps: LeftoversForSweep
   else {
     await terminateInstances(tx, [instance])
     await updateAttempt(tx, attempt.id, { outcome: 'absent', ended_at: tx.now })
+    await resolveKept(tx, [instance.id])
   }
   const left = toSweeps === null || 'unknown' in toSweeps.left ? {} : { left: toSweeps.left.tagged, untagged: toSweeps.left.untagged }
   await reportMissing(tx, lost, toSweeps === null ? message : message + leftoversText(toSweeps), left)
