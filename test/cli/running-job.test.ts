@@ -162,7 +162,7 @@ it("returns a job's file with no other run, and with a fetch only after its end"
   const job = await start()
   for (const origin of ['attached', 'reused']) {
     const { said } = await runner.back('echo more >> a', { origin })
-    expect(said.match(/^.*results.*$/gm)).toEqual([expect.stringMatching(/did not replace results.*--sync-back leaves/)])
+    expect(said.match(/^.*results.*$/gm)).toEqual([expect.stringMatching(/did not replace results.*--sync-back only copies/)])
   }
   expect((await runner.fetch()).said).toContain('did not return results (left for a running command)')
   expect(home('cat a results')).toBe('old\nmore\nmore\nold\n')
@@ -181,6 +181,13 @@ it("returns a job's new file before no other run, but returns one that is older 
   await expectWhole(job)
   await runner.fetch()
   expect(home('cat model')).toBe('weights\n')
+})
+
+it("withholds a job's new file that changes during another run", async () => {
+  await start()
+  inBox('echo half > model')
+  const { said } = await runner.back('echo more >> model; echo own > made')
+  expect([home('git status --short'), said]).toEqual(['?? made\n', expect.stringContaining('model (left for a running command)')])
 })
 
 it('warns against reverting a returned file only while a job may be writing it', async () => {

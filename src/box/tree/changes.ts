@@ -28,8 +28,8 @@ export interface Sides {
   baseline: Baseline | undefined
   /** The files that another command may be producing, which do not return. */
   spared: ReadonlySet<string>
-  /** They are reported as withheld, and copied. */
-  savesSpared: boolean
+  /** Those of them that need no warning once they are copied, because the run's sync warns of them. */
+  named: ReadonlySet<string>
 }
 
 export interface Change {
@@ -123,7 +123,7 @@ export const fetchChanges = async (
   const paths = edited.filter((path) => !sides.spared.has(path))
   paths.filter((path) => sides.box.files.has(path)).forEach(nameChecker(tree.root))
   const { present, hashes, withheld } = await readCandidates(session, sides, paths, stage, limitBytes)
-  for (const path of edited.filter((one) => sides.savesSpared && sides.spared.has(one) && sides.box.files.has(one)))
+  for (const path of edited.filter((one) => sides.spared.has(one) && sides.box.files.has(one)))
     withheld.push({ path, signature: sides.box.files.get(path) ?? '', why: 'left for a running command' })
   const changes: Change[] = []
   for (const path of paths.filter((one) => present.has(one) || !sides.box.files.has(one))) {

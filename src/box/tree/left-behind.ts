@@ -88,7 +88,8 @@ export const saveLeftBehind = async (
     const folder = newBackupFolder(backups)
     const { text, missing } = await saveFiles(session, files, folder, limitBytes)
     const unsaved = new Set(missing)
-    return { notReturned: listed((path) => (unsaved.has(path) ? null : folder)), warnings: [...warnings, `${named()}. ${text}`] }
+    if (missing.length > 0 || [...left.keys()].some((path) => !sides.named.has(path))) warnings.push(`${named()}. ${text}`)
+    return { notReturned: listed((path) => (unsaved.has(path) ? null : folder)), warnings }
   } catch (error) {
     if (left.size > 0) warnings.push(named())
     warnings.push(`could not save the files that --sync-back does not return: ${messageOf(error)}`)

@@ -58,7 +58,10 @@ export const reportNewFiles = async (pairing: Pairing, synced: Synced, downloads
   const earlier = new Set([...before.paths, ...(record.foreign ?? []).map(([path]) => path)])
   const onlyInBox = await pathsOnlyInBox({ session, record, pairing }, { tree, box }, earlier)
   const added = onlyInBox.filter((path) => !isAmongDownloads(downloads, path))
-  if (added.length > 0) pairing.warn(`new files exist only in the box: ${someOf(added)}${adviceFor(pairing.slug, { tree, box }, added)}`)
+  const { detached } = await session.facts
+  const caveat = detached ? `. If the detached command ${detached.name} is writing one, wait for its end first` : ''
+  if (added.length > 0)
+    pairing.warn(`new files exist only in the box: ${someOf(added)}${adviceFor(pairing.slug, { tree, box }, added)}${caveat}`)
 
   const { isUnsent } = knownFrom(record)
   const paths = [...new Set([...box.files.keys(), ...box.unreturnable.keys(), ...box.ignored, ...box.folders])].filter(isUnsent)

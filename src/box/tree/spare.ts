@@ -69,7 +69,7 @@ export const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): P
     throw new Error(`cannot replace ${onBothSides}. Nothing was changed`)
   }
   const isUnreported = (path: string): boolean => !pairing.partial?.blocked.has(path)
-  const stays = turn.run?.kind === 'returning' ? '. --sync-back leaves such files in the box' : ''
+  const stays = turn.run?.kind === 'returning' ? `. --sync-back only copies such files to the data folder's "replaced"` : ''
   const warnings = leave.some(isUnreported) ? [`the sync did not replace ${describe(leave, 'in the box')}${stays}`] : []
   if (conflict.some(isUnreported)) warnings.push(`--watch skipped ${onBothSides}`)
   const rest = stepsWithout(steps, new Set([...accept, ...leave, ...conflict]))

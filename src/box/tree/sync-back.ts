@@ -24,6 +24,7 @@ import type { Run, TreeUse } from './session.ts'
 import { inTurn, type Pairing, type Turn } from './turn.ts'
 import { abandonedEdits, mayIgnoreResults, newEdits } from './unsaved-edits.ts'
 import { applyChanges, readList, recordChanges } from './update.ts'
+import type { Sides } from './changes.ts'
 
 /** A run that returns the edits of its own command, and has the checkout's return lock. */
 export interface OwnRun {
@@ -112,10 +113,16 @@ const findChangedBy = (turn: Turn, box: BoxTree): Promise<Map<string, Producer[]
   return findProduced(turn, new Map(changed.map((path) => [path, inBox(path)])))
 }
 
-/** A run never returns what its sync has spared, or is about to spare. A fetch returns those files once their command has ended. */
-const sparedOf = (by: Returner, record: SyncRecord, produced: ReadonlyMap<string, Producer[]>): Set<string> => {
-  if (by.kind === 'run') return new Set(by.synced.spared)
-  return new Set(by.kind === 'fetch' ? record.spared.filter((path) => produced.has(path)) : produced.keys())
+/**
+ * A run never returns what its sync has spared or is about to spare, or a new file that a running command created before it.
+ * A fetch returns those files once their command has ended.
+ */
+const sparedOf = (by: Returner, record: SyncRecord, produced: ReadonlyMap<string, Producer[]>): Pick<Sides, 'spared' | 'named'> => {
+  const paths = [...produced.keys()]
+  if (by.kind === 'fetch') return { spared: new Set(record.spared.filter((path) => produced.has(path))), named: new Set() }
+  if (by.kind === 'before-run') return { spared: new Set(paths), named: new Set(paths) }
+  const created = paths.filter((path) => !by.synced.sent.has(path) && by.baseline?.earlier.has(path))
+  return { spared: new Set([...by.synced.spared, ...created]), named: new Set(by.synced.spared) }
 }
 
 const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Returned | { refusal: string }> => {
@@ -145,9 +152,9 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const rules = await rulesForFetch(turn, tree, earlier)
   const box = await listTree(session, tree, base.sent, { rules })
   const produced = run && !facts.detached ? new Map<string, Producer[]>() : await findChangedBy(turn, box)
-  // A run's sync names the files that it spares, so only a fetch, or a return that ends earlier entries, saves and names them.
-  const savesSpared = by.kind === 'fetch' || earlier.length > 0
-  const sides = { tree, box, base, listed, baseline: run?.baseline, spared: sparedOf(by, record, produced), savesSpared }
+  const { spared, named } = sparedOf(by, record, produced)
+  // Earlier entries end with this return, so the copy of their files must be named.
+  const sides = { tree, box, base, listed, baseline: run?.baseline, spared, named: earlier.length > 0 ? new Set<string>() : named }
   const warnings = await saveNewCommits(turn, tree, sides.box.repositories, options)
   const checked: ReturnFacts = { tree, synced, stored: record, edits: run ? 'run' : 'earlier', unfinished }
   const { rows, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })

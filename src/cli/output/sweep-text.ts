@@ -119,8 +119,8 @@ const planText = (sweep: SweepView): string => {
 
 /** The plan's own text stands above the table, once. */
 const stateOf = (one: SweepOrphanView, planId: string | null, nowMs: number): string => {
-  if (one.removalID !== null) return `nothing: being deleted (${one.removalID})`
-  if (one.heldBack.length === 0) return 'nothing: eligible for deletion'
+  if (one.heldBack.length === 0)
+    return one.removalID === null ? 'nothing: eligible for deletion' : `nothing: being deleted (${one.removalID})`
   return one.heldBack
     .map(({ what, until }) => {
       if (planId !== null && what.startsWith(`plan ${shortPlanId(planId)} `)) return 'the plan above'

@@ -45,6 +45,15 @@ eachStore('explain a resource that a sweep classified', (open) => {
     expect((await ask(w, key)).heldBack[0]).toEqual({ what: 'freeze of all scopes: wait (by root)', until: null, kind: 'freeze' })
   })
 
+  it("a sweep names the freeze that blocks an orphan's open removal", async () => {
+    const w = await world({ mode: 'delete', graceMs: 0 })
+    await w.orphan()
+    await w.sweep()
+    await addFreeze(w.engine.context, root, { reason: 'wait' })
+    const { orphans } = await w.sweep()
+    expect(orphans).toMatchObject([{ removalID: expect.any(String), heldBack: [{ what: expect.stringContaining('freeze') }] }])
+  })
+
   it('an orphan beyond the limits waits for approval, and its plan is explained by id', async () => {
     const w = await world({ mode: 'delete', graceMs: 0 })
     w.engine.context.orphanShareExempt = 1

@@ -31,10 +31,10 @@ const failureOfBackend = async ({ db }: Session, { project, name, scope }: Backe
 
 export const failingBackends = async (session: Session, context: EngineContext, project: string | null): Promise<FailingBackendView[]> => {
   const failing: FailingBackendView[] = []
-  const unclean = await session.db.selectFrom('cleanups').select('id').where('outcome', '<>', 'clean').execute()
-  const suspects = new Set(unclean.map(({ id }) => id))
+  const clean = await session.db.selectFrom('cleanups').select('id').where('outcome', '=', 'clean').execute()
+  const cleanIds = new Set(clean.map(({ id }) => id))
   for (const backend of await listBackends(session, project)) {
-    if (!suspects.has(`${backend.project}/${backend.name}`)) continue
+    if (cleanIds.has(`${backend.project}/${backend.name}`)) continue
     // Without sweeps, nothing would ever replace the last report.
     if (backend.deleted_at !== null || context.sweepSettings(backend.provider).mode.value === 'off') continue
     const failure = await failureOfBackend(session, backend)

@@ -77,6 +77,12 @@ export const sweepRowView = (row: SweepRow, provider: string | null, orphans: Sw
   return report === null ? pendingView(about, row.mode as SweepView['mode']) : reportView(about, report, row.id, orphans)
 }
 
+/** Once its removal is open, only a hold, a freeze or a stop still blocks an orphan. */
+const blockersOf = (one: OrphanStatus, now: number): readonly Blocker[] => {
+  if (one.removal === null) return explainStatus(one, one.target, now).heldBack
+  return one.stoppedBy === null ? [] : [{ what: one.stoppedBy, until: null }]
+}
+
 export const orphanView = (one: OrphanStatus, now: number): SweepOrphanView => ({
   target: one.target,
   name: one.name,
@@ -84,5 +90,5 @@ export const orphanView = (one: OrphanStatus, now: number): SweepOrphanView => (
   findingID: one.findingId,
   removalID: one.removal?.id ?? null,
   eligibleAt: one.quarantine === null ? null : iso(eligibleAt(one.quarantine, one.settings.graceMs.value)),
-  heldBack: one.removal === null ? blockerViews(explainStatus(one, one.target, now).heldBack) : [],
+  heldBack: blockerViews(blockersOf(one, now)),
 })
