@@ -92,7 +92,7 @@ it.each(['process', 'simulated'])('stores and shows onMissingMember for provider
   const world = directWorld()
   const add = `backend add strict --provider ${provider} --set onMissingMember=`
   expect(await world.run(`${add}halt`)).toMatchObject({ status: 2, err: expect.stringMatching(/continue or stop.*"halt"/) })
-  expect((await world.run(`${add.replace('Missing', 'Mising')}stop`)).err).toMatch(/valid keys.*onMissingMember/)
+  expect((await world.run(`${add.replace('Missing', 'Mising')}stop`)).err).toMatch(/Valid keys.*onMissingMember/)
   await world.json(`${add}stop`)
   await world.json(`backend add usual --provider ${provider}`)
   const backends = await world.json<BackendView[]>('backend list')

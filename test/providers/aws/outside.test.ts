@@ -1,5 +1,6 @@
 /** What Leasehold says after someone changes an instance, a permission or the account. */
 import { expect, it, onTestFinished } from 'vitest'
+import { updateBackend } from '../../../src/engine/admin/backends/update.ts'
 import { readReviewQueue } from '../../../src/engine/admin/health/review-queue.ts'
 import { addHold, closeRemoval } from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
