@@ -140,6 +140,7 @@ it.each([
   const { out } = await cliInProcess(root, { PATH: root })('backend test hetzner --yes --json')
   const deleted = JSON.parse(out).steps.find(({ step }) => step === 'delete')
   expect(deleted).toMatchObject({ result: 'failed', failure })
+  expect(deleted.detail.includes('token_readonly')).toBe(failure === 'permission')
   state = 'fixed'
   const [, remedy] = /delete it with "leasehold (stop \w+)/.exec(deleted.detail)
   expect([await cli(remedy), fake.left()]).toMatchObject([{ status: 0 }, [0, 0, 0]])

@@ -81,7 +81,9 @@ export const failedReadiness = ({
 
 export const removalFailure = (error: unknown): RemoveOutcome => {
   if (isFailure(error, 'throttled')) return { kind: 'retryLater', why: error.message, afterSeconds: null, ...rated(error) }
-  return isFailure(error, 'denied') ? { kind: 'denied', permission: error.action } : { kind: 'unknown', error: errorText(error) }
+  // The code tells a missing permission from a read-only token or a deny policy.
+  if (isFailure(error, 'denied')) return { kind: 'denied', permission: `${error.action} (${error.code})` }
+  return { kind: 'unknown', error: errorText(error) }
 }
 
 export const listingFailure = (error: unknown): Pick<Coverage, 'state' | 'rate' | 'isUnauthenticated'> =>

@@ -21,7 +21,10 @@ withAws('the IAM policies and doctor', () => {
     const { resource } = await world.make()
     enforce(world.proxy, policy('report'))
     expect((await listAll(world.provider, world.config)).coverage.filter(({ state }) => state.kind !== 'complete')).toEqual([])
-    expect(await world.provider.remove(resource, world.config, context())).toEqual({ kind: 'denied', permission: 'ec2:TerminateInstances' })
+    expect(await world.provider.remove(resource, world.config, context())).toEqual({
+      kind: 'denied',
+      permission: 'ec2:TerminateInstances (UnauthorizedOperation)',
+    })
   })
 
   it('full allows the whole life of a machine', async () => {

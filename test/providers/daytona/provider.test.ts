@@ -266,7 +266,7 @@ describe('the API key', () => {
       'the API key lacks delete:sandboxes',
       'Snapshot nonesuch not found',
     ])
-    expect(await remove(await make())).toEqual({ kind: 'denied', permission: 'delete:sandboxes' })
+    expect(await remove(await make())).toEqual({ kind: 'denied', permission: 'delete:sandboxes (Forbidden)' })
   })
 })
 

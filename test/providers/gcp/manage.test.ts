@@ -157,7 +157,10 @@ describe('the roles of a gcp backend', () => {
     const { resource } = await make()
     grant()
     expect((await listAll(provider, config)).resources).toHaveLength(2)
-    expect(await provider.remove(resource, config, context())).toEqual({ kind: 'denied', permission: 'compute.instances.delete' })
+    expect(await provider.remove(resource, config, context())).toEqual({
+      kind: 'denied',
+      permission: 'compute.instances.delete (forbidden)',
+    })
     expect(await provider.create(request(), context())).toMatchObject({ kind: 'rejected', code: 'permission_denied' })
     expect(await doctor()).toMatchObject([
       { level: 'error', message: expect.stringContaining('compute.instances.delete') },
