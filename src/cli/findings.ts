@@ -18,9 +18,9 @@ const targetText = ({ target }: FindingView): string =>
 
 const limit = 500
 
-/** Time alone deletes nothing: a complete sweep must confirm the orphan after its grace period. */
+/** Promises no deletion, which also needs a complete sweep in delete mode and possibly an approval. */
 const eligible = ({ quarantine: one }: FindingView, nowMs: number): string | null =>
-  one && (Date.parse(one.eligibleAt) > nowMs ? relative(one.eligibleAt, nowMs) : 'next complete sweep')
+  one && (Date.parse(one.eligibleAt) > nowMs ? relative(one.eligibleAt, nowMs) : 'grace period over')
 
 const quarantineColumns = (nowMs: number): Column<FindingView>[] => [
   {
@@ -61,6 +61,7 @@ export const defineFindings = (command: Command, cli: Cli, only?: readonly strin
     const findings = await read(filter)
     const kind = state === 'all' ? 'finding' : `${state} finding`
     const now = cli.io.now()
+    const hasQuarantines = findings.some((one) => one.quarantine !== null)
     cli.list(
       flags,
       findings,
@@ -77,13 +78,14 @@ export const defineFindings = (command: Command, cli: Cli, only?: readonly strin
         { title: 'FIRST SEEN', cell: (one) => relative(one.firstSeenAt, now) },
         { title: 'LAST SEEN', cell: (one) => relative(one.lastSeenAt, now) },
         { title: 'TIMES', cell: (one) => one.timesSeen, align: 'right' },
-        ...(findings.some((one) => one.quarantine !== null) ? quarantineColumns(now) : []),
+        ...(hasQuarantines ? quarantineColumns(now) : []),
         ...unknownColumn(findings),
         { title: 'MESSAGE', cell: (one) => one.message },
       ],
       await emptyText(flags, findings, filter, { none: `no ${kind}s`, one: kind }, () => read({})),
     )
     sayUnknown(cli, findings)
+    if (hasQuarantines && !flags.json) cli.say('"leasehold explain ID" shows when an orphan will be deleted, or what blocks that')
     if (findings.length === limit)
       cli.warn(`showing only the ${limit} most recently seen findings; filter with --code, --backend or --project`)
   })

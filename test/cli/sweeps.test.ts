@@ -145,11 +145,11 @@ describe('sweep, orphans, sweeps and explain', () => {
   })
 
   it('orphans lists what sweeps found with its quarantine, narrowed by code', async () => {
-    const { status, out } = await box.run(['orphans'])
-    expect(status).toBe(0)
+    const { status, out, err } = await box.run(['orphans'])
+    expect([status, err]).toEqual([0, expect.stringContaining('leasehold explain ID')])
     expect(out).toMatch(/^ID +CODE +STATE +TARGET +REASON +FIRST SEEN +LAST SEEN +TIMES +QUARANTINE +ELIGIBLE +MESSAGE$/m)
     expect(out).toMatch(
-      new RegExp(`^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1 sweep, started .* ago +next complete sweep `, 'm'),
+      new RegExp(`^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1 sweep, started .* ago +grace period over `, 'm'),
     )
     expect(await json<FindingView[]>('orphans', '--code', 'contradiction')).toEqual([])
     expect(await json<FindingView[]>('orphans', '--code', 'orphan', '--all')).toHaveLength(1)
