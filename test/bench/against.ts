@@ -136,7 +136,7 @@ const overSsh = async (programs: string[], root: string): Promise<Row> => {
 
 export async function* against(database: BenchDatabase): AsyncGenerator<Row> {
   if (database.name !== 'sqlite') return
-  const earlier = process.env['LEASEHOLD_BENCH_AGAINST'] ?? 'cb3bbfe0'
+  const earlier = process.env['LEASEHOLD_BENCH_AGAINST'] ?? '62bdab5b'
   const programs = [installedProgram(), isAbsolute(earlier) ? earlier : installCommit(earlier)]
   const root = mkdtempSync(join(tmpdir(), 'lh-against-'))
   try {
