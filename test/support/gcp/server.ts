@@ -106,6 +106,8 @@ export const startGcp = async () => {
   })
 
   const metadata = ({ method, headers }, path, body) => {
+    // Guests poll even in tests that have chosen no machine.
+    if (gcp.machine === undefined) return undefined
     const { id, serviceAccounts = [], metadata: own } = gcp.machine
     const attribute = (key) => own.items?.find((item) => item.key === key)?.value
     if (headers['metadata-flavor'] !== 'Google') return undefined
