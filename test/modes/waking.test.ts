@@ -128,7 +128,7 @@ withEachEngine('waking', () =>
       const replaced = (await json(`status ${id}`)).expired
       expect(replaced).toMatchObject({ box: expired.box, wakes: false })
       // The week starts again at the replacement, about ten minutes later. The first one began a second after the expiry.
-      expect(Date.parse(replaced.cleanupAt) - Date.parse(expired.cleanupAt)).toBeGreaterThan(9 * 60_000)
+      expect(Date.parse(replaced.cleanupAt) - Date.parse(expired.cleanupAt)).toBeGreaterThanOrEqual(10 * 60_000 - 1000)
       expect((await json('cleanup')).decisions).toContainEqual(expect.objectContaining({ leaseID: id, outcome: 'gone' }))
     })
 
