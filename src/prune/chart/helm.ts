@@ -24,8 +24,11 @@ export interface HelmOptions {
 }
 
 const mebibyte = 1024 * 1024
-/** The limit is 1 GiB. Linux enforces it, and other systems may refuse to set it. */
-const script = 'ulimit -d 1048576 2>/dev/null; exec helm template wrapper . --values given.json'
+/**
+ * The data limit of 1 GiB misses memory that Go maps over its own reservations, so the address space is limited to 3 GiB as well. Linux
+ * enforces both, and other systems may refuse to set them.
+ */
+const script = 'ulimit -d 1048576 2>/dev/null; ulimit -v 3145728 2>/dev/null; exec helm template wrapper . --values given.json'
 
 const stopped = ({ code, killed, signal }: ExecFileException, timeoutMs: number): ChartError => {
   if (code === 127) return new ChartError('the helm program was not found', 'Install Helm 4, or build the image with HELM_IMAGE')
