@@ -105,7 +105,11 @@ const shapes: Partial<Record<SettingName, Schema>> = {
   sweeps: {
     type: ['object', 'null'],
     additionalProperties: false,
-    properties: { ...sweepPolicy, providers: entries(/^[a-z]/, [], sweepPolicy) },
+    properties: {
+      ...sweepPolicy,
+      providers: entries(/^[a-z]/, [], sweepPolicy),
+      policyLabels: names('Exact KEY=VALUE pairs that are no wish to keep an orphan.'),
+    },
   },
   notifications: entries(/^[a-z0-9][a-z0-9_-]{0,62}$/, ['type'], {
     type: { enum: targetTypes },

@@ -51,7 +51,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   sweeps: {
     flag: null,
-    text: 'The [mode, interval and grace period](../guide/operating.md#projects-and-sweeps) of sweeps; as JSON in the variable.',
+    text: 'The [mode, interval and grace period](../guide/operating.md#projects-and-sweeps) of sweeps, and their [`policyLabels`](../concepts/sweeps.md#keep-labels) †; as JSON in the variable.',
   },
   logLevel: { flag: '--log-level', text: 'The minimum log level: trace, debug, info, warn, error or silent.' },
   eventsTtlSeconds: {

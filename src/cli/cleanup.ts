@@ -71,6 +71,12 @@ export const define = (command: Command, cli: Cli): void => {
         `${counted(report.expiredUnclaimed, 'expired box has', 'expired boxes have')} no claim on this machine and may still be billed; ` +
           'to delete such boxes, add --adopt-expired',
       )
+    for (const { leaseID, cloudID, guessedLabel } of report.decisions)
+      if (guessedLabel !== undefined)
+        cli.warn(
+          `${cloudID} of lease ${leaseID} has expired and may be billed, but its label ${guessedLabel} may be meant to keep it. ` +
+            'If a policy sets that label, list it in sweeps.policyLabels; otherwise ask its owner',
+        )
     if (flags['adoptExpired'] && flags['provider'] === undefined && report.decisions.length === 0)
       cli.warn('only the providers used from this machine were checked; name a cloud with --provider')
     if (flags.json) return

@@ -6,6 +6,7 @@ import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
 import { machineEnds, machineKinds } from '../model/cost.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
+import { directLimitText, type DirectMachineView } from '../model/direct/machines.ts'
 import type { BackendView, Costs, FindingView, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
 import { rehearsalChecks } from './backend-test/rehearsal/unfinished.ts'
 import { keepClaims } from './leasing/claim-keeper.ts'
@@ -15,6 +16,7 @@ import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import type { Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
+import { untrackedCountText } from '../model/sweep/untracked-text.ts'
 
 interface Options {
   kind?: MachineKind
@@ -44,15 +46,30 @@ const parseKind = (text: string): MachineKind => {
   return kind
 }
 
-const readMachines = async (cli: Cli, client: Client, { kind, owner, project, search, sort }: Options): Promise<MachineView[]> => {
+interface Page {
+  machines: MachineView[]
+  untracked?: number
+  warnings?: string[]
+}
+
+const readMachines = async (cli: Cli, client: Client, { kind, owner, project, search, sort }: Options): Promise<Page> => {
   const all: MachineView[] = []
   for (;;) {
     const query = { kind, owner, project, search, sort, order: orders[sort], limit: pageSize, offset: all.length }
-    const { machines, warnings = [] } = await client.get<{ machines: MachineView[]; warnings?: string[] }>('/v1/machines', { query })
-    for (const warning of warnings) cli.warn(warning)
-    all.push(...machines)
-    if (machines.length < pageSize) return all
+    const page = await client.get<Page>('/v1/machines', { query })
+    for (const warning of page.warnings ?? []) cli.warn(warning)
+    all.push(...page.machines)
+    if (page.machines.length < pageSize) return { ...page, machines: all }
   }
+}
+
+/** A direct lease stays active in the records after its expiry. */
+type Row = MachineView & { expired?: true }
+
+const markExpired = (machines: readonly MachineView[], recorded: readonly DirectMachineView[]): Row[] => {
+  const expired = new Set(recorded.filter(({ state }) => state === 'expired').map(({ leaseID }) => leaseID))
+  if (expired.size === 0) return [...machines]
+  return machines.map((machine) => (expired.has(machine.subject.id) ? { ...machine, expired: true } : machine))
 }
 
 /** A mistyped name must not look like a backend without machines. */
@@ -65,11 +82,20 @@ const checkBackend = async (client: Client, name: string, project: string | unde
 const mostFindings = 500
 
 /** What may be running although the list has no row for it. Each part names the command that lists it. */
-const leftOut = async (cli: Cli, session: Session, listed: readonly MachineView[], { project, backend }: Options): Promise<string[]> => {
+const leftOut = async (
+  cli: Cli,
+  session: Session,
+  { machines: listed, untracked }: Page,
+  { project, backend }: Options,
+): Promise<string[]> => {
   const { claims } = keepClaims(cli, session).store.list()
   const ofOtherMode = claims.filter((claim) => isDirectClaim(claim) !== (session.direct !== undefined)).length
-  if (session.direct) return ofOtherMode === 0 ? [] : [`${counted(ofOtherMode, 'lease')} of a coordinator ("leasehold machines --url URL")`]
-  const query = { state: 'open', code: 'contradiction,untracked', project, limit: mostFindings }
+  if (session.direct)
+    return [
+      ...(ofOtherMode === 0 ? [] : [`${counted(ofOtherMode, 'lease')} of a coordinator ("leasehold machines --url URL")`]),
+      directLimitText,
+    ]
+  const query = { state: 'open', code: untracked ? 'contradiction' : 'contradiction,untracked', project, limit: mostFindings }
   const { findings } = await session.client.get<{ findings: FindingView[] }>('/v1/findings', { query })
   const isListed = (key: string): boolean => listed.some(({ location, cloudID }) => key.endsWith(`/${location}/${cloudID}`))
   const targets = findings.filter((one) => one.backend === (backend ?? one.backend)).map(({ target }) => target)
@@ -77,16 +103,17 @@ const leftOut = async (cli: Cli, session: Session, listed: readonly MachineView[
   const atLeast = findings.length === mostFindings ? 'at least ' : ''
   return [
     ...(unowned === 0 ? [] : [`${atLeast}${counted(unowned, 'resource')} of unverified ownership ("leasehold findings")`]),
+    ...(untracked ? [`${untrackedCountText(untracked)} ("leasehold sweep --dry-run")`] : []),
     ...(ofOtherMode === 0 ? [] : [`${counted(ofOtherMode, 'direct box', 'direct boxes')} ("leasehold machines --direct")`]),
   ]
 }
 
-const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<MachineView>[] => [
+const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<Row>[] => [
   { title: 'NAME', cell: (one) => one.name },
   ...(machines.some(({ name, title = name }) => title !== name)
     ? [{ title: 'CREATED AS', cell: (one: MachineView) => one.title ?? one.name }]
     : []),
-  { title: 'KIND', cell: (one) => machineKinds[one.kind] },
+  { title: 'KIND', cell: (one) => (one.expired ? 'expired' : machineKinds[one.kind]) },
   { title: 'OWNER', cell: (one) => one.ownerName ?? one.owner },
   ...(machines.some(({ project }) => project !== 'default') ? [{ title: 'PROJECT', cell: (one: MachineView) => one.project }] : []),
   { title: 'BACKEND', cell: (one) => one.backend },
@@ -115,19 +142,25 @@ export const define = (command: Command, cli: Cli): void => {
     const options = flags as unknown as Options
     const session = await cli.session(flags)
     const { client } = session
-    const listed = (await readMachines(cli, client, options)).filter(({ backend }) => backend === (options.backend ?? backend))
-    const machines = await withOwnForecasts(session, listed, (text) => cli.warn(text))
+    const recorded = (await session.direct?.machines()) ?? []
+    const page = await readMachines(cli, client, options)
+    const listed = page.machines.filter(({ backend }) => backend === (options.backend ?? backend))
+    const machines = markExpired(await withOwnForecasts(session, listed, (text) => cli.warn(text)), recorded)
     if (options.backend !== undefined && machines.length === 0) await checkBackend(client, options.backend, options.project)
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
-    const missing = flags.json || options.kind || options.owner || options.search ? [] : await leftOut(cli, session, machines, options)
+    const missing =
+      flags.json || options.kind || options.owner || options.search ? [] : await leftOut(cli, session, { ...page, machines }, options)
     const unfinished = rehearsalChecks(session.settings)
-    const none = missing.length + unfinished.length > 0 ? 'this list has no running machines' : 'no machines are running'
+    const none =
+      missing.length + unfinished.length + (page.warnings?.length ?? 0) > 0
+        ? 'this list has no running machines'
+        : 'no machines are running'
     cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : none)
     if (!flags.json && machines.length > 0) {
       const { costs } = await client.get<{ costs: Costs }>('/v1/costs')
       cli.say(`${isFiltered ? `${machines.length} of ` : ''}${runningText(costs.running)}`)
     }
-    if (missing.length > 0) cli.say(`not listed: ${missing.join(', ')}`)
+    for (const text of missing) cli.say(`not listed: ${text}`)
     for (const { message, remedy } of unfinished) cli.warn(`${message}; ${remedy}`)
   })
 }

@@ -7,7 +7,7 @@ import { briefDuration } from '../lib/duration.ts'
 import { attachLease } from '../leasing/handle.ts'
 import { isEndless, type Overview, overviewOf } from '../leasing/mode.ts'
 import { circuitText } from '../model/sweep/index.ts'
-import type { BudgetView, LeaseView, ReplicaView, StatusView, TroubleView } from '../model/wire/index.ts'
+import type { BudgetView, LeaseView, ReplicaView, StatusView, SweepModeView, TroubleView } from '../model/wire/index.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { keepClaims, settleAll } from './leasing/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
@@ -18,7 +18,10 @@ import { checkAccess, pollLease, removalIsFinal } from '../box/lease/get.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { capText, runningFields } from './output/cost-text.ts'
 import { reviewList, reviewSummary } from './output/review-text.ts'
-import type { Session } from '../leasing/session.ts'
+import { findCoordinator, type Session } from '../leasing/session.ts'
+import { withDirectItems, type DirectMachineView } from '../model/direct/machines.ts'
+import { rehearsalChecks } from './backend-test/rehearsal/unfinished.ts'
+import { directMachinesTable } from './output/direct-machines-text.ts'
 import { printable, relative } from './output/text.ts'
 
 const defaultWaitMs = 300_000
@@ -34,10 +37,24 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags, argument) => {
     if (argument !== undefined || flags['id'] !== undefined) return await ofLease(cli, flags, identifierOf(argument, flags['id']))
     if (flags['wait'] || flags['waitTimeout'] !== undefined) throw usageError('--wait requires a lease ID or slug')
-    const session = await cli.session(flags)
-    const { status } = await session.client.get<{ status: StatusView }>('/v1/status')
-    cli.show(flags, status, () => describeCoordinator(cli, status, overviewOf(session, status)))
+    await ofInstallation(cli, flags)
   })
+}
+
+/** In direct mode, the answer also has the local records' cloud machines, and its review queue includes them. */
+const ofInstallation = async (cli: Cli, flags: Flags): Promise<void> => {
+  const session = await cli.session(flags)
+  const machines = (await session.direct?.machines()) ?? []
+  const { status } = await session.client.get<{ status: StatusView }>('/v1/status')
+  const overview = overviewOf(session, status)
+  const unfinished = rehearsalChecks(session.settings).map(({ message, remedy }) => `${message}; ${remedy}`)
+  if (session.direct) {
+    const directFlag = findCoordinator(session.settings) === null ? '' : ' --direct'
+    status.review = withDirectItems(status.review, machines, { now: Date.parse(status.now), directFlag })
+  }
+  const direct = session.direct && { direct: { machines, notCounted: [...overview.notCounted, ...unfinished] } }
+  cli.show(flags, { ...status, ...direct }, () => describeCoordinator(cli, status, overview, machines))
+  for (const text of unfinished) cli.warn(text)
 }
 
 const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void> => {
@@ -126,7 +143,13 @@ const clockText = (skewMs: number): string =>
 const locksText = ({ locksOf }: ReplicaView, nowMs: number): string =>
   locksOf.map(({ pipeline, count, oldestRenewedAt }) => `${count} ${pipeline} (${relative(oldestRenewedAt, nowMs)})`).join(', ') || 'none'
 
-const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview): string => {
+const sweepsText = ({ canList, mode, origin, intervalSeconds }: SweepModeView): string => {
+  if (!canList) return 'none (the provider cannot list resources)'
+  if (mode === 'off') return `off (${origin}), so orphans are not found or counted`
+  return `${mode} (${origin}), every ${briefDuration(intervalSeconds * 1000)}`
+}
+
+const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, machines: readonly DirectMachineView[]): string => {
   const { running } = overview
   const now = Date.parse(status.now)
   // An older coordinator sends none of these.
@@ -163,21 +186,19 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview): 
     ]),
     ...overview.sweeps
       .filter((one) => one.backends > 0)
-      .map((one): [string, string] => [
-        'sweeps',
-        `${printable(one.provider)}: ${one.canList ? `${one.mode} (${printable(one.origin)}), every ${briefDuration(one.intervalSeconds * 1000)}` : 'none (the provider cannot list resources)'}`,
-      ]),
+      .map((one): [string, string] => ['sweeps', printable(`${one.provider}: ${sweepsText(one)}`)]),
     ['frozen', status.freezes.map(({ scope, reason }) => `${scope === '*' ? 'all scopes' : scope} (${reason})`).join(', ')],
     ...status.stops.map((one): [string, string] => [
       'stopped',
       `removals in ${one.scope === '*' ? 'all scopes' : printable(one.scope)}: ${printable(one.why)}; see "leasehold admin installation"`,
     ]),
-    ['not counted', overview.notCounted],
+    ...overview.notCounted.map((text): [string, string] => ['not counted', text]),
     ...status.budgets.map((one): [string, string] => ['rate', printable(budgetText(one, now))]),
     ['rate-limited', waitingText(status.waiting)],
     ...status.circuits.map((one): [string, string] => ['circuit', printable(`${one.scope}: ${circuitText(one)}`)]),
   ])
-  const head = fields + (review ? reviewList(review) : '')
+  const table = machines.length === 0 ? '' : `\n${directMachinesTable(cli, machines, now)}`
+  const head = fields + table + (review ? reviewList(review) : '')
   if (overview.replicas.length === 0) return head
   const replicas = cli.table(
     [

@@ -8,6 +8,8 @@ import { isPastExpiry } from '../model/lease/clocks.ts'
 import type { LeaseView, StatusView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
 import { autoCleanupMs } from './session.ts'
+import { directLimitText } from '../model/direct/machines.ts'
+import { untrackedCountText } from '../model/sweep/untracked-text.ts'
 
 interface ModeOptions {
   /** The caller asked for direct mode. */
@@ -77,13 +79,15 @@ export interface Overview extends Pick<StatusView, 'sweeps' | 'replicas'> {
   /** An older coordinator does not send it. */
   running: StatusView['running'] | undefined
   next: string | null
-  notCounted: string | null
+  notCounted: string[]
 }
 
 export const overviewOf = ({ direct, client }: Pick<Holder, 'direct' | 'client'>, status: StatusView): Overview => {
-  const notCounted = status.stops.length > 0 ? unlistedBoxesText : (status.notCounted ?? null)
+  const afterRestore = status.stops.length > 0 ? unlistedBoxesText : status.notCounted
+  const untracked = status.untracked ? `${untrackedCountText(status.untracked)}; "leasehold sweep --dry-run" lists them` : null
+  const notCounted = [afterRestore, untracked].filter((text) => text != null)
   if (!direct) return { ...status, coordinator: client.url, next: null, notCounted }
   const isUnfinished = ['preparing', 'removing', 'verifying'].some((state) => (status.counts.removals[state] ?? 0) > 0)
   const next = isUnfinished ? '"leasehold list" shows the unfinished deletions, and "leasehold stop ID" resumes one' : null
-  return { coordinator: 'none (direct)', running: undefined, sweeps: [], replicas: [], next, notCounted: null }
+  return { coordinator: 'none (direct)', running: undefined, sweeps: [], replicas: [], next, notCounted: [directLimitText] }
 }

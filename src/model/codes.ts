@@ -342,6 +342,7 @@ export const findingCodes = {
   'retained-overdue': 'A box retained on release is past its reminder time.',
   kept: 'A label, flag, protection or attachment at the provider keeps a resource that would otherwise be deleted.',
   'kept-overdue': 'A resource has been kept from deletion for over a day, or its project does not allow retention.',
+  'host-idle': 'A dedicated host has been idle and releasable for three days, and nothing will release it.',
   'backstop-due': 'A machine is being kept, but its backstop could not be postponed and will destroy it.',
   'backstop-lost': 'A leased machine has lost its backstop, so only a running coordinator will end it.',
   orphan: 'A resource is no longer needed, and two independent facts verify that this installation manages it.',
@@ -373,26 +374,3 @@ export const findingCodes = {
     'A member of a group being deleted is missing, and no action of this installation explains it. The other members are not deleted.',
 } as const
 export type FindingCode = keyof typeof findingCodes
-
-/** Findings that need manual review. The others resolve automatically or are handled in `delete` mode. */
-export const needsManualReview: ReadonlySet<FindingCode> = new Set([
-  'contradiction',
-  'retained-overdue',
-  'kept-overdue',
-  'backstop-due',
-  'untracked',
-  'stuck',
-  'scope-stranded',
-  'swarm-stranded',
-  'bad-signature',
-  'denied-kind',
-  'left-behind',
-  'counts-implausible',
-  'plan-waiting',
-  'fleet-held',
-  'fleet-kept',
-  'removal-needs-person',
-  'unexplained-absence',
-  'elsewhere',
-  'rewound',
-])

@@ -28,6 +28,12 @@ export const hostReleaseAt = (host: HostFacts, { deletes, releasesHosts, graceMs
   return Math.max(host.releasableAt, Math.max(host.idleSince, host.lastAttemptEndedAt ?? 0) + graceMs)
 }
 
+const forgottenMs = 3 * 86_400_000
+
+/** Whether a host has been releasable and idle for three days without a break. */
+export const isForgotten = ({ releasableAt, idleSince, hasOpenAttempt, lastAttemptEndedAt }: HostFacts, now: number): boolean =>
+  idleSince !== null && !hasOpenAttempt && now >= Math.max(releasableAt, idleSince, lastAttemptEndedAt ?? 0) + forgottenMs
+
 /** Checked again just before an automatic release, because the settings may have changed since it was ordered. Null: nothing blocks it. */
 export const hostReleaseBlockedBy = ({ deletes, releasesHosts }: HostPolicy): string | null => {
   if (!releasesHosts) return 'the switch for automatic host release, which is off'

@@ -5,7 +5,7 @@
 import { attemptEndedAt, companionsOf, keepingRecordOf } from './attempts.ts'
 import { CompiledQuery } from 'kysely'
 import type { AttemptEvidence, RefEvidence, RemovalEvidence } from '../model/sweep/evidence.ts'
-import { keepOfLease } from '../model/labels/keep.ts'
+import { keepLabelsOfLease } from '../model/labels/keep.ts'
 import type { PowerHistory } from '../model/keeping/record.ts'
 import { isOpenRemoval, isOrphanCause } from '../model/removal/state.ts'
 import { systemActor } from '../model/removal/evidence.ts'
@@ -116,6 +116,7 @@ const removalOf = (row: Joined, id: string): RemovalEvidence => ({
   attemptId: row.attempt_id ?? '',
   open: row.removal_state !== null && isOpenRemoval(row.removal_state),
   stoppedBy: stoppedBy(row),
+  isOfOrphan: isOrphanCause(row.removal_cause ?? ''),
   bound: membersIn(row.identity) ?? [],
   progress: progressIn(row.progress) ?? [],
   unreadable: whyUnreadable({ ...row, version: row.version ?? 0, progress: row.progress ?? '[]' }),
@@ -161,7 +162,7 @@ const begin = (row: Joined, readAt: number): Growing => ({
           state: row.lease_state as LeaseState,
           retained: row.lease_state === 'released' && row.release_deletes === 0,
           // Other boxes carry the keep flag in their own labels, where a user can change it.
-          keep: row.fleet === null ? null : keepOfLease({ keep: row.lease_keep ?? 0, labels: row.lease_labels ?? '{}' }),
+          keepLabels: row.fleet === null ? {} : keepLabelsOfLease({ keep: row.lease_keep ?? 0, labels: row.lease_labels ?? '{}' }),
         },
   removals: [],
 })

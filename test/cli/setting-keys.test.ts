@@ -35,6 +35,8 @@ it('classes every key as harmless or as needing approval', () => {
     'sweeps.grace',
     'sweeps.providers.*.interval',
     'sweeps.providers.*.grace',
+    // It needs approval by its value, which direct-status.test.ts shows.
+    'sweeps.policyLabels',
     'controllerId',
     'abandon',
     'controllerStack',

@@ -308,7 +308,7 @@ describe('sweep, orphans, sweeps and explain', () => {
   it('a sweep is not called clean above anything that needs review', async () => {
     const [stored] = await json<SweepView[]>('sweep', 'list', '--limit', '1')
     const headline = (verdicts: SweepView['verdicts'], needsReview: boolean): string =>
-      outcomeText({ ...(stored as SweepView), outcome: 'clean', verdicts }, needsReview)
+      outcomeText({ ...(stored as SweepView), outcome: 'clean', verdicts, forReview: undefined }, needsReview)
     expect(headline({ 'foreign.unknown-ref': 2 }, false)).toBe('clean')
     expect(headline({}, true)).toBe('completed')
     expect(headline({ 'contradiction.tags-only': 1, 'orphan.owner-ended': 2 }, false)).toBe('completed, 2 orphans, 1 group needs review')

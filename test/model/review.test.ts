@@ -1,6 +1,5 @@
-import { describe, expect, it } from 'vitest'
-import { findingCodes, type FindingCode } from '../../src/model/codes.ts'
-import { reviewCodes, reviewCommand, waitsForOperator, type ReviewFacts } from '../../src/model/reports/review.ts'
+import { expect, it } from 'vitest'
+import { reviewCommand, type ReviewFacts } from '../../src/model/reports/review.ts'
 
 const facts: ReviewFacts = {
   id: 'fd_1',
@@ -8,31 +7,9 @@ const facts: ReviewFacts = {
   project: 'default',
   target: { id: 'lh_1', name: 'ci' },
   reason: null,
-  mode: 'delete',
   plan: null,
   removal: null,
 }
-
-describe('waitsForOperator', () => {
-  it.each<[Partial<ReviewFacts>, untagged: number, waits: boolean]>([
-    [{ code: 'contradiction' }, 0, true],
-    [{ code: 'not-seen' }, 0, false],
-    [{ code: 'orphan', mode: 'report' }, 0, true],
-    [{ code: 'orphan', mode: 'delete' }, 0, false],
-    [{ code: 'protected', reason: 'protected.attached-outside' }, 0, true],
-    [{ code: 'protected', reason: 'protected.hold' }, 0, false],
-    [{ code: 'missing' }, 1, true],
-    [{ code: 'missing' }, 0, false],
-  ])('%j with %i untagged leftovers: %s', (given, untagged, waits) => {
-    expect(waitsForOperator({ ...facts, ...given }, untagged)).toBe(waits)
-  })
-
-  it('accepts exactly the codes that the queue reads', () => {
-    const codes = Object.keys(findingCodes) as FindingCode[]
-    const accepted = codes.filter((code) => waitsForOperator({ code, reason: 'protected.report-only', mode: 'report' }, 1))
-    expect(new Set(accepted)).toEqual(new Set(reviewCodes))
-  })
-})
 
 it.each<[Partial<ReviewFacts>, string]>([
   [{}, 'leasehold findings dismiss fd_1 --reason TEXT'],
@@ -42,6 +19,12 @@ it.each<[Partial<ReviewFacts>, string]>([
   [{ code: 'fleet-held' }, 'leasehold fleet scale ci --resume'],
   [{ code: 'counts-implausible', project: 'web' }, 'leasehold sweep --override ci --project web --reason TEXT'],
   [{ code: 'orphan' }, 'leasehold explain fd_1'],
+  [{ code: 'protected', reason: 'protected.keep' }, 'leasehold explain fd_1'],
+  [{ code: 'denied-kind' }, 'leasehold explain fd_1'],
+  [{ code: 'kept-overdue', removal: { id: 'rm_1', fingerprint: null } }, 'leasehold explain fd_1'],
+  [{ code: 'removal-stuck', removal: { id: 'rm_1', fingerprint: null } }, 'leasehold explain fd_1'],
+  [{ code: 'host-idle' }, 'leasehold admin hosts release lh_1'],
+  [{ code: 'missing' }, 'leasehold findings resolve fd_1 --reason TEXT'],
   [{ code: 'plan-waiting', plan: 'pl_0123456789abcdef' }, 'leasehold plans approve pl_0123456789ab --reason TEXT'],
   [{ removal: { id: 'rm_1', fingerprint: null } }, 'leasehold admin removals close rm_1 --reason TEXT'],
   [

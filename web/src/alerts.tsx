@@ -7,6 +7,7 @@ import { money } from './cost.tsx'
 import { readable, sentence } from './format.ts'
 import { link } from './route.ts'
 import { Links, Notice, Time } from './ui.tsx'
+import { untrackedCountText } from '../../src/model/sweep/untracked-text.ts'
 
 const where = (scope: string): string => (scope === '*' ? 'everywhere' : `in ${scope}`)
 
@@ -74,6 +75,17 @@ export const Blocks = ({ failingBackends = [], stops, freezes, troubles, expiryP
     ))}
     {troubles.length > 0 && <FailingRemovals troubles={troubles} />}
     {expiryPaused && <Notice tone="warn">Expiry is paused: {expiryPaused}</Notice>}
+  </>
+)
+
+export const NotCounted = ({ untracked, notCounted }: Pick<StatusView, 'untracked' | 'notCounted'>): JSX.Element => (
+  <>
+    {notCounted && <Notice tone="warn">Not counted: {readable(notCounted)}.</Notice>}
+    {Boolean(untracked) && (
+      <p class="muted">
+        Not counted: {untrackedCountText(untracked ?? 0)}. <code>leasehold sweep --dry-run</code> lists them.
+      </p>
+    )}
   </>
 )
 

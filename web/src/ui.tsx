@@ -23,7 +23,7 @@ export const Time = ({ at }: { at: string | null | undefined }): JSX.Element => 
 const tones: Record<string, RegExp> = {
   good: /^(active|ready|leased|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|started|unchanged|create|worked)$/,
   busy: /^(provisioning|being deleted|progressing|pending|removing|verifying|draining|open|install|upgrade|update|report|settling|quarantine)$/,
-  warn: /^((active|leased), .*|warning|waiting|outdated|replacing|set-aside|held|retained|orphaned|untracked|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|delete)$/,
+  warn: /^((active|leased), .*|warning|waiting|outdated|replacing|set-aside|held|retained|orphaned|untracked|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|needs review|delete)$/,
   bad: /^(error|failed|denied|degraded|missing|stuck|stopped|gave-up|refused|broken|contradiction|removal-.*|unexplained-absence)$/,
 }
 

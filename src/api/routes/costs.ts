@@ -30,6 +30,8 @@ import {
   whole,
 } from '../schemas/kinds.ts'
 import { Project } from '../schemas/views.ts'
+import { listedProject } from '../../engine/actor.ts'
+import { countUntracked } from '../../engine/admin/health/untracked.ts'
 
 const tags = ['projects']
 const listWarnings = may(Type.Array(text(), { description: 'Why rows may be missing, such as an unknown owner in the filter.' }))
@@ -110,6 +112,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
           200: answer('By default, the most expensive first.', {
             machines: Type.Array(machine),
             total: may(closed(total, { description: 'Only with a filter: all machines that match it.' })),
+            untracked: may(whole({ description: 'How many untracked resources the last sweeps saw, if any. No list has them.' })),
             warnings: listWarnings,
           }),
         }),
@@ -121,7 +124,8 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
       if (!query.offset) warnings.push(...(await copyWarnings(context, actor)))
       const isFiltered = (query.project ?? query.owner ?? query.kind ?? query.search) !== undefined
       const sum = isFiltered ? { total: await sumMachines(context, actor, query) } : {}
-      return { machines, ...sum, ...(warnings.length > 0 ? { warnings } : {}) }
+      const untracked = await context.store.read((session) => countUntracked(session, listedProject(actor, query.project)))
+      return { machines, ...sum, ...(untracked > 0 ? { untracked } : {}), ...(warnings.length > 0 ? { warnings } : {}) }
     },
   )
   app.get(

@@ -134,6 +134,7 @@ export const Status = component(
     notCounted: Type.Optional(
       textOrNull({ description: 'Which machines `running` lacks after a restore; null if none. Older coordinators omit it.' }),
     ),
+    untracked: may(whole({ description: 'How many untracked resources the last sweeps saw. `running` lacks them.' })),
     circuits: Type.Array(ref(Circuit), {
       description: 'Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while.',
     }),
@@ -148,7 +149,7 @@ export const Status = component(
       description: 'Removals that are failing or have exhausted their retries, newest failure first, at most 20.',
     }),
     findingsByCode: described(numbers(), 'Counts of open findings.'),
-    forPerson: Type.Array(text(), { description: 'The codes among these that need manual review.' }),
+    forPerson: Type.Array(text(), { description: 'The codes among these that always need manual review. `review` is the whole queue.' }),
     review: ReviewQueue,
     running,
     caps: Type.Array(

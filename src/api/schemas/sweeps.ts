@@ -154,6 +154,7 @@ export const Sweep = component(
     cells: Type.Array(ref(SweepCell), { description: 'The coverage matrix: absence is concluded from complete cells only.' }),
     counts: Type.Object({ listed: whole(), expected: whole(), seen: whole(), groups: whole(), oursInScope: whole() }),
     verdicts: described(numbers(), 'The number of groups for each reason code, without the plainly tracked ones.'),
+    forReview: may(described(numbers(), 'Those among them that need review, without orphans. Reports of older versions omit it.')),
     plan,
     orphans: Type.Unsafe<Static<typeof SweepOrphan>[] | null>({
       description: 'Up to 200 open orphans; null for an earlier sweep.',

@@ -142,6 +142,12 @@ export const Finding = component(
     timesSeen: whole(),
     resolvedAt: timeOrNull(),
     review: Review,
+    disposition: may(
+      described(
+        oneOf(['in-use', 'scheduled', 'kept', 'review']),
+        'Of an open finding: what accounts for its resources. `review`: nothing does.',
+      ),
+    ),
     forecast: may(described(ref(Forecast), 'Only in a list with `forecast=true`, for open `orphan` and `protected` findings.')),
     unknown: unknowns(),
   },

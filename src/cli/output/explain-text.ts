@@ -29,13 +29,15 @@ export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: Explan
   const blockers = heldBack.map(({ what, until }) => (until === null ? what : `${what} until ${until}`))
   const more = verbose ? 0 : blockers.splice(mostBlockers).length
   const why = view.why === undefined ? tree.fact : `${view.why} [${reason ?? verdict}]`
+  // The steps for an orphan's label are alternatives, so all of them are shown.
+  const steps = verbose || reason === 'protected.keep' || reason === 'protected.expiry' ? next : next.slice(0, 1)
   const fields = [
     ...labelled('Result:', sentences.slice(0, 1)),
     ...labelled('Then:', sentences.slice(1)),
     ...labelled('Files:', view.files === undefined ? [] : [view.files]),
     ...labelled(sentences.length > 0 ? 'Reason:' : 'Status:', [why]),
     ...labelled('Blocked by:', more > 0 ? [...blockers, `and ${more} more`] : blockers),
-    ...labelled('Next:', next.length === 0 ? [change] : (verbose ? next : next.slice(0, 1)).map(stepLine)),
+    ...labelled('Next:', next.length === 0 ? [change] : steps.map(stepLine)),
     ...labelled('Evidence:', verbose ? [] : [`leasehold explain ${key} --verbose`]),
   ]
   const answer = `${printable(subject)}\n${cli.fields(fields.map(([label, text]) => [label, readableTimes(text, Date.parse(at))]))}`

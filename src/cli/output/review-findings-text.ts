@@ -1,6 +1,6 @@
 /** The findings that need manual review, shown after a sweep whatever its outcome. */
 import { counted } from '../../lib/counted.ts'
-import { needsManualReview } from '../../model/codes.ts'
+import { needsManualReview } from '../../model/reports/disposition.ts'
 import type { FindingView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Client } from '../support/http.ts'
@@ -13,11 +13,13 @@ const most = 500
  * The findings of the swept backends and those without a backend, such as a stopped removal or a copied database. Most recently seen first.
  */
 export const findingsForPerson = async (client: Client, sweeps: readonly SweepView[]): Promise<FindingView[]> => {
-  const query = { state: 'open', code: [...needsManualReview].join(','), limit: most }
-  const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query })
-  const concerns = (one: FindingView): boolean =>
-    one.project === null || sweeps.some(({ project, backend }) => one.project === project && (one.backend ?? backend) === backend)
-  return findings.filter(concerns)
+  const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query: { state: 'open', limit: most } })
+  // A sweep that deletes nothing lists its orphans in a table of their own.
+  const concerns = (one: FindingView, { project, backend, mode }: SweepView): boolean =>
+    one.project === project && (one.backend ?? backend) === backend && (one.code !== 'orphan' || mode === 'delete')
+  return findings
+    .filter(({ code, disposition }) => (disposition === undefined ? needsManualReview.has(code) : disposition === 'review'))
+    .filter((one) => one.project === null || sweeps.some((sweep) => concerns(one, sweep)))
 }
 
 /** How many of each sweep's groups for review have a dismissed finding. The API lists those as resolved. */

@@ -24,6 +24,8 @@ const contradictionAdvice = (command: string): string =>
 /** The lines that resolve a finding: its command, with any precondition. */
 const steps = (code: string, command: string): string[] => [
   ...(code === 'contradiction' ? [contradictionAdvice(command)] : []),
+  ...(code === 'missing' ? ['Delete the untagged resources at the provider, then:'] : []),
+  ...(code === 'untracked' || code === 'malformed-ref' ? ['If it is unwanted, delete it at the provider; otherwise:'] : []),
   `$ ${command}`,
   ...(code === 'elsewhere' || code === 'rewound' ? copyAdvice : []),
 ]

@@ -3,23 +3,27 @@ import { counted } from '../../lib/counted.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { triggersText } from '../../model/sweep/index.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
-import { untrackedTexts } from '../../model/sweep/untracked.ts'
-import { verdictReasons, type VerdictReason } from '../../model/sweep/verdict-reasons.ts'
+import { untrackedTexts } from '../../model/sweep/untracked-text.ts'
+import { dispositionOf } from '../../model/reports/disposition.ts'
+import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { FindingView, SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import { paint, printable, relative, type Style } from './text.ts'
 
 export const outcomeStyle = (outcome: string): Style => (outcome === 'clean' ? 'green' : outcome === 'failed' ? 'red' : 'yellow')
 
-const countOf = ({ verdicts }: SweepView, matches: (reason: string) => boolean): number =>
-  Object.entries(verdicts).reduce((sum, [reason, count]) => (matches(reason) ? sum + count : sum), 0)
+const orphanCount = ({ verdicts }: SweepView): number =>
+  Object.entries(verdicts).reduce((sum, [reason, count]) => (reason.startsWith('orphan.') ? sum + count : sum), 0)
 
-const orphanCount = (sweep: SweepView): number => countOf(sweep, (reason) => reason.startsWith('orphan.'))
+/** The report of an older version has only the reasons, so it counts every group that may need review. */
+const groupsForReview = ({ forReview, verdicts, mode }: SweepView): [reason: string, count: number][] => {
+  const mayNeedReview = (reason: string): boolean =>
+    !reason.startsWith('orphan.') &&
+    dispositionOf({ kind: 'group', verdict: { reason, until: null }, mode: mode ?? 'off', firstSeenAt: 0 }) === 'review'
+  return forReview ? Object.entries(forReview) : Object.entries(verdicts).filter(([reason]) => mayNeedReview(reason))
+}
 
-/** A warning or an error about a group that no later sweep will delete. */
-const isForReview = (reason: string): boolean => !reason.startsWith('orphan.') && verdictReasons[reason as VerdictReason]?.level !== 'info'
-
-export const reviewCount = (sweep: SweepView): number => countOf(sweep, isForReview)
+export const reviewCount = (sweep: SweepView): number => groupsForReview(sweep).reduce((sum, [, count]) => sum + count, 0)
 
 /**
  * Of the groups that `reviewCount` counts, those whose finding is dismissed.
@@ -36,9 +40,10 @@ export const dismissedCount = (sweep: SweepView, findings: readonly FindingView[
       one.firstSeenAt <= endedAt &&
       one.lastSeenAt >= startedAt,
   )
-  return Object.entries(sweep.verdicts)
-    .filter(([reason]) => isForReview(reason))
-    .reduce((sum, [reason, count]) => sum + Math.min(count, dismissed.filter((one) => one.reason === reason).length), 0)
+  return groupsForReview(sweep).reduce(
+    (sum, [reason, count]) => sum + Math.min(count, dismissed.filter((one) => one.reason === reason).length),
+    0,
+  )
 }
 
 /** The stored outcome `clean` only means that the sweep need not be repeated soon, so it is shown only if nothing was found either. */

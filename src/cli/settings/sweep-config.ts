@@ -16,7 +16,7 @@ export const readSweepSettings = (
   allowZeroGrace: boolean,
   declared: Setting<string | null> = { value: null, origin: 'default' },
 ): Map<string, SweepSettings> => {
-  const { variables, providers } = parseSweeps(declared.value)
+  const { variables, providers, policyLabels } = parseSweeps(declared.value)
   const names = providerRegistry.map(({ name }) => name)
   const unknown = providers.find((name) => !names.includes(name))
   if (unknown !== undefined) throw usageError(`${declared.origin}: sweeps.providers has an ${unknownKey(unknown, names)}`)
@@ -24,7 +24,7 @@ export const readSweepSettings = (
     providerRegistry.map((provider) => {
       const result = sweepSettings(environment, provider, allowZeroGrace, { value: variables, origin: declared.origin })
       if (!result.ok) throw usageError(result.problem)
-      return [provider.name, result.settings]
+      return [provider.name, { ...result.settings, policyLabels }]
     }),
   )
 }

@@ -23,6 +23,7 @@ export interface Unclaimed {
 
 /** @param labels of its head, from the listing or a later read */
 export const groupOf = (
+  { context }: DirectRuntime,
   { box, listing: { provider, config } }: Pick<Unclaimed, 'box' | 'listing'>,
   labels = box.head.labels,
 ): UnclaimedGroup => ({
@@ -31,6 +32,7 @@ export const groupOf = (
   ownerKind: provider.ownerKind,
   cascadeKinds: provider.topology?.(config).cascadeKinds ?? [],
   creatingMs: (provider.createDeadlineSeconds + provider.visibilitySeconds) * 1000,
+  policyLabels: context.sweepSettings(provider.name).policyLabels,
 })
 
 /** The listed members that still exist after the deletion, because nothing but their tags links them to the box. */
@@ -67,7 +69,7 @@ export const adoptExpired = async (
     if (evidence.replaces !== null) return verdictOf('claim_changed')
     if (evidence.cloudID !== cloudID) return verdictOf('not_ours', `lease ${leaseID} has the box ${evidence.cloudID}`)
     const now = surelyReached(await timeOf(runtime))
-    const verdict = decideUnclaimed(groupOf(unclaimed, evidence.labels), now)
+    const verdict = decideUnclaimed(groupOf(runtime, unclaimed, evidence.labels), now)
     if (verdict.action !== 'delete') return verdict
     const { holds, frozenScopes } = await runtime.context.store.read((session) => readObstacles(session, now))
     const target = { instanceId: '', leaseId: leaseID, project: defaultProject, scope: evidence.scope, resourceKeys: box.members }

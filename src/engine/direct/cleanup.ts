@@ -42,6 +42,9 @@ import { timeOf, type DirectRuntime } from './runtime.ts'
 import { resume } from './run-steps.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
 import { findRecord, deletionBlock, isGone, leaseOfRef, recordedOf, unfinishedLeases, type LeaseRecord, loadRecord } from './record.ts'
+import { hasSavedLabel } from '../../model/keeping/explicit-label.ts'
+import { callProvider, unknownOutcome } from '../backends/call.ts'
+import { manualSteps } from '../remove/remaining.ts'
 
 export interface CleanupInput {
   mode: 'report' | 'delete'
@@ -196,10 +199,27 @@ const cleanOne = async (run: CleanupRun, leaseID: string): Promise<CleanupRow[]>
   return [{ ...blank, leaseID, slug, provider, cloudID, ...result }]
 }
 
-/** Boxes that no lease of this database created, whatever their labels say. */
+/** Classifies a listed box that has the labels of a known lease. Null if the lease's own records and removals account for it. */
+const classifyStray = async ({ provider, config }: Listing, box: ListedBox, record: LeaseRecord): Promise<CleanupVerdict | null> => {
+  if (!isOf(box, record)) return verdictOf('not_ours', 'it has the labels of a lease that did not create it')
+  const { resource, fixedAttemptToken, labels } = box.head
+  const attempt = record.attempts.find(({ token }) => token === fixedAttemptToken)
+  if (!attempt || attempt.immutable_id === resource.immutableId || hasSavedLabel(labels)) return null
+  const isTwin = attempt.outcome === 'bound' && resource.kind === provider.ownerKind
+  if (attempt.outcome !== 'absent' && !isTwin) return null
+  // The listing may lag, and is older than this run's deletions.
+  const options = { ifThrottled: 'throw', failed: unknownOutcome } as const
+  const read = await callProvider(provider, `reading ${resource.nativeId}`, options, (call) => provider.read(resource, config, call))
+  if (read.kind === 'unknown') return verdictOf('unreadable', read.error)
+  if (read.kind !== 'present' || read.found.existence !== 'exists') return null
+  return verdictOf('duplicate', `it may be billed until you delete it at the provider: ${manualSteps([resource], provider, config)}`)
+}
+
+/** Boxes that no record accounts for, whatever their labels say. */
 const unrecordedBoxes = async ({ runtime, listings, claims }: CleanupRun, reported: readonly CleanupRow[]): Promise<CleanupRow[]> => {
   const rows: CleanupRow[] = []
-  for (const { provider, boxes } of listings) {
+  for (const listing of listings) {
+    const { provider, boxes } = listing
     for (const box of boxes) {
       const { labels, tags, resource, guard = null } = box.head
       // A box that another command deleted during the listing shows no labels, but still belongs to a known lease.
@@ -210,11 +230,10 @@ const unrecordedBoxes = async ({ runtime, listings, claims }: CleanupRun, report
         ''
       const leaseID = isLeaseId(named) ? named : null
       const record = await findRecord(runtime, named)
-      if (record === null ? claims.get(named)?.cloudImmutableID === resource.immutableId : isOf(box, record)) continue
-      const verdict =
-        record === null
-          ? verdictOf('unclaimed', leaseID === null ? 'its labels name no lease' : adoptAdvice(`${leaseID} --provider ${provider.name}`))
-          : verdictOf('not_ours', 'it has the labels of a lease that did not create it')
+      if (record === null && claims.get(named)?.cloudImmutableID === resource.immutableId) continue
+      const advice = leaseID === null ? 'its labels name no lease' : adoptAdvice(`${leaseID} --provider ${provider.name}`)
+      const verdict = record === null ? verdictOf('unclaimed', advice) : await classifyStray(listing, box, record)
+      if (verdict === null) continue
       rows.push({
         ...blank,
         leaseID,
@@ -247,9 +266,10 @@ const expiredAmong = async (run: CleanupRun, rows: readonly CleanupRow[]): Promi
       const { leaseID, provider, cloudID } = unclaimedBox
       const row = unclaimed.find((one) => one.leaseID === leaseID && one.provider === provider && one.cloudID === cloudID)
       if (row === undefined) continue
-      const verdict = decideUnclaimed(groupOf(unclaimedBox), now)
+      const verdict = decideUnclaimed(groupOf(runtime, unclaimedBox), now)
       if (verdict.action === 'delete') expired.set(row, unclaimedBox)
       else if (verdict.reason === 'waiting' && run.unclaimed === 'adopt-expired') Object.assign(row, verdict)
+      else if (verdict.guessedLabel !== undefined) row.guessedLabel = verdict.guessedLabel
     }
   return expired
 }

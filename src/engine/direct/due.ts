@@ -25,12 +25,15 @@ export interface DueRecord {
   holds?: readonly HoldRecord[]
 }
 
+export const isBeingDeleted = ({ lease, instance }: Pick<DueRecord, 'lease' | 'instance'>): boolean =>
+  lease.release_deletes !== 0 && (instance.state === 'terminating' || !isLive(lease.state))
+
 /** Reads no file. */
-export const recordedFacts = ({ claim, lease, instance }: DueRecord): Omit<DueFacts, 'stays'> => {
-  const facts = leaseFacts(lease)
-  const isBeingDeleted = facts.releaseDeletes !== false && (instance.state === 'terminating' || !isLive(lease.state))
-  return { claim, expiredAt: expiredAtOf(claim, facts.expiresAt), isBeingDeleted }
-}
+export const recordedFacts = (record: DueRecord): Omit<DueFacts, 'stays'> => ({
+  claim: record.claim,
+  expiredAt: expiredAtOf(record.claim, record.lease.expires_at),
+  isBeingDeleted: isBeingDeleted(record),
+})
 
 /** A claim that stays locked has a live client, which is working on the box. */
 export const useOf = ({ claims }: DirectRuntime, leaseID: string, lockWaitMs: number): Promise<Use> =>

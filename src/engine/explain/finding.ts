@@ -6,8 +6,9 @@ import { approvalOutlook, outlooks } from '../../model/explain/sweep-outlook.ts'
 import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
 import { counted } from '../../lib/counted.ts'
 import { iso } from '../../lib/iso-time.ts'
-import { findingCodes, needsManualReview, type FindingCode } from '../../model/codes.ts'
+import { findingCodes, type FindingCode } from '../../model/codes.ts'
 import { lostAccountStep } from '../../model/explain/outside-changes.ts'
+import { needsManualReview } from '../../model/reports/disposition.ts'
 import { keepsRestarting, restartsText, type Restarts } from '../../model/sweep/restarts.ts'
 import { readEvidence, resourcesOf } from '../../model/findings/evidence.ts'
 import type { FindingRow } from '../../store/findings.ts'
@@ -37,6 +38,10 @@ const meanings: Record<FindingCode, { verdict: string; next: readonly Step[] }> 
     next: [advice('Lift the sign that keeps the box.'), step('discard LEASE --reason TEXT', 'or delete it anyway')],
   },
   'kept-overdue': { verdict: 'held', next: [advice('Lift the hold, freeze or sign that keeps the box.')] },
+  'host-idle': {
+    verdict: 'held',
+    next: [step('admin hosts release HOST', 'release the host'), step('hold add HOST --reason TEXT', 'or keep it')],
+  },
   'backstop-due': { verdict: 'held', next: [advice('Copy any data that you need, unless the backstop is postponed in time.')] },
   'backstop-lost': { verdict: 'tracked', next: [advice('Restore the backstop, or keep a coordinator running until the lease ends.')] },
   orphan: { verdict: 'orphan', next: [advice('To keep the resource, add a hold or a keep label.')] },
@@ -173,7 +178,7 @@ const outlookOf = (row: FindingRow, next: readonly Step[], now: number): Outlook
   if (row.code === 'plan-waiting' && plan !== undefined) return approvalOutlook(plan, now)
   if (row.code === 'contradiction') return outlooks.contradiction
   if (row.code === 'not-seen') return { causes: [{ condition: 'machine-missing', dueAt: now }], next }
-  return needsManualReview.has(row.code as FindingCode) ? { standing: 'no-effect', notes: ['It needs manual review.'], next } : undefined
+  return needsManualReview.has(row.code) ? { standing: 'no-effect', notes: ['It needs manual review.'], next } : undefined
 }
 
 /** No sweep deletes an orphan whose ownership tags were changed. */
@@ -258,7 +263,9 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   if (scene && removal && isOwn) {
     const conclusion = concludeRemoval(scene, removal)
     const tree = conclusionNode(conclusion, now, [verdictTree, ...around])
-    return explanationOf(row, { ...conclusion, tree })
+    const { outlook } = conclusion
+    const next = verdict.discardKeys && verdict.guessedLabels && explained.outlook?.next
+    return explanationOf(row, { ...conclusion, tree, ...(outlook && next && { reason: verdict.reason, outlook: { ...outlook, next } }) })
   }
   const kept = verdict.reason === 'protected.keep' && mine?.lease?.keep === 1 ? ` Lease ${mine.lease.id} was created with --keep.` : ''
   const tree = {

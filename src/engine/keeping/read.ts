@@ -40,7 +40,8 @@ const knownOf = ({ attempt, known = [] }: KeepingSubject): ResourceIdentity[] =>
   uniqueMembers([...known, identityOf(attempt) ?? [], companionsOf(attempt)].flat())
 
 /** The input of the keep rule for members that the caller has just read. */
-export const keepingOf = async ({ store }: EngineContext, subject: KeepingSubject, members: readonly FoundResource[]): Promise<Keeping> => {
+export const keepingOf = async (context: EngineContext, subject: KeepingSubject, members: readonly FoundResource[]): Promise<Keeping> => {
+  const { store } = context
   const { attempt, provider, config, standing } = subject
   const now = await store.now()
   return store.read(async (session) => {
@@ -68,6 +69,7 @@ export const keepingOf = async ({ store }: EngineContext, subject: KeepingSubjec
       isRetained: lease?.release_deletes === 0 && instance?.attempt_id === attempt.id,
       // Its machine is an orphan, even if no sweep has seen it yet.
       scratchLabel: instance?.state === 'terminated' ? undefined : scratchLabelOf(config),
+      policyLabels: context.sweepSettings(provider.name).policyLabels,
       standing,
       now,
       target,

@@ -37,7 +37,7 @@ export const resolveReviews = async (tx: Tx, removals: readonly Pick<RemovalRow,
   for (const row of await rowsIn(tx, 'removals', 'instance_id', [...instances]))
     if (!reviewed.has(row.id) && row.due_at === null && row.lock_owner === null && isOpenRemoval(row.state))
       instances.delete(row.instance_id)
-  for (const code of [...reviewCodes, 'backstop-lost'] as const) await resolveAbout(tx, 'instance', [...instances], code)
+  for (const code of [...reviewCodes, 'backstop-lost', 'host-idle'] as const) await resolveAbout(tx, 'instance', [...instances], code)
   await resolveKept(tx, [...instances])
 }
 
@@ -69,7 +69,7 @@ export const resolveGone = async (tx: Tx, finished: readonly { removal: RemovalR
     ...about(['missing'], 'resource', keysIn(gone.filter(({ removal }) => removal.cause === 'vanished' || removal.cause === 'box-ended'))),
     ...about(['retained-overdue'], 'lease', leaseIds),
     ...about(
-      [...reviewCodes, ...keptCodes, 'backstop-lost'],
+      [...reviewCodes, ...keptCodes, 'backstop-lost', 'host-idle'],
       'instance',
       gone.map(({ removal }) => removal.instance_id),
     ),

@@ -3,7 +3,8 @@
  * are still read now and then, because an operator may have deleted them.
  */
 import { redact } from '../../lib/redact.ts'
-import { keepOfLease } from '../../model/labels/keep.ts'
+import { keepLabelsOfLease } from '../../model/labels/keep.ts'
+import { keepOfLease } from '../../model/labels/policy.ts'
 import { nextPowerHistory } from '../../model/keeping/record.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { memberText, type Member } from '../../model/removal/identity.ts'
@@ -26,13 +27,13 @@ import { reportReappeared } from './progress.ts'
 import { manualSteps, readRemaining } from './remaining.ts'
 
 /** What would block a sweep's removal: a hold, a freeze, or `keep` on the lease, which counts as a keep label on its box. */
-const protectedBy = async (tx: Tx, { removal, target }: Pass): Promise<string | null> => {
+const protectedBy = async (tx: Tx, { context, removal, target }: Pass): Promise<string | null> => {
   const { holds, frozenScopes } = await readObstacles(tx, tx.now)
   const block = blockedBy(target, holds, frozenScopes)
   if (block !== null) return block
   const leaseId = removal.lease_id ?? (await instancesByIds(tx, [removal.instance_id]))[0]?.lease_id
   const lease = leaseId ? await leaseById(tx, leaseId) : undefined
-  return lease ? keepOfLease(lease) : null
+  return lease ? keepOfLease(keepLabelsOfLease(lease), context.sweepSettings(removal.provider).policyLabels) : null
 }
 
 const howToDelete = ({ removal, provider, config }: Pass, remaining: readonly Member[]): string =>

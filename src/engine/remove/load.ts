@@ -113,6 +113,7 @@ export const factsOf = (context: EngineContext, work: RemovalWork): Facts => {
     deadlineAt: attempt.deadline_at,
     machine: identityOf(attempt),
     scratchLabel: scratchLabelOf(config),
+    policyLabels: context.sweepSettings(work.removal.provider).policyLabels,
     // A provider may reject the empty settings of a deleted backend.
     ...keepingRecordOf(attempt, () => requestedFrom(work.backendMissing ? undefined : provider, config, work.requestedLabels)),
   })

@@ -158,6 +158,8 @@ const recordOne = async (
         until: verdict.until,
         backstop: verdict.backstop,
         discardKeys: verdict.discardKeys,
+        signs: verdict.signs,
+        guessedLabels: verdict.guessedLabels,
       },
       judgedAt: tx.now,
       members,

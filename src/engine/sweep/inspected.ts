@@ -23,6 +23,8 @@ export interface Inspected {
   /** Findings from reads of boxes, whose conflict a repeated read no longer shows. */
   endedConflicts: FindingRow[]
   verdicts: Partial<Record<VerdictReason, number>>
+  /** The groups among these that need review, without orphans. */
+  forReview: Partial<Record<VerdictReason, number>>
   /** Groups with verified ownership, tracked ones included. Copied tags must not raise a limit. */
   oursInScope: number
   /** Also counts groups whose ownership is unknown. */

@@ -117,6 +117,7 @@ export const policyOf = async (context: EngineContext, work: SweepWork, scope: s
     attemptMs: work.provider.createDeadlineSeconds * 1000,
     backends: work.sharing,
     defaults: { marginMs: marginMs(defaults), attemptMs: defaults.createDeadlineSeconds * 1000 },
+    policyLabels: work.settings.policyLabels,
     holds: holds.map((row): HoldFacts => ({ id: row.id, targetType: row.target_type, targetId: row.target_id })),
     own,
   }

@@ -36,6 +36,7 @@ export interface SweepReport {
   guard: string
   counts: { listed: number; expected: number; seen: number; groups: number; oursInScope: number }
   verdicts: Record<string, number>
+  forReview?: Record<string, number>
   plan: { kind: string; id: string | null; removals: string[]; waiting: number; why: string | null; whatToDo: string | null } | null
   untracked?: UntrackedListView
   outcome: string
@@ -138,6 +139,7 @@ export const reportOf = (
           oursInScope: inspection.oursInScope,
         },
         verdicts: inspection.verdicts as Record<string, number>,
+        forReview: inspection.forReview as Record<string, number>,
         plan: planOf(plan),
         untracked: inspection.untracked.report,
         error: listingError(inventory),

@@ -20,6 +20,7 @@ import { recheckFindings } from './recheck-findings.ts'
 import { findUntracked } from './untracked.ts'
 import { classifyVanished } from './vanished.ts'
 import type { Inspected } from './inspected.ts'
+import { countForReview } from './for-review.ts'
 
 export type Inspection =
   | Inspected
@@ -65,7 +66,8 @@ const classifyListing = async (
   const rechecks = await recheckFindings(context, work, scope, inventory, classified, listing.unreported, signal)
   const endedConflicts = await recheckConflicts(context, work, scope, inventory, signal)
   const untracked = await findUntracked(context, work, listing, classified, signal)
-  return { inventory, classified, vanished, untracked, rechecks, endedConflicts, counts, expected }
+  const forReview = await countForReview(context, work, { scope, startedAt: listing.startedAt }, classified)
+  return { inventory, classified, forReview, vanished, untracked, rechecks, endedConflicts, counts, expected }
 }
 
 /** Lists and classifies. Writes nothing. */
@@ -92,7 +94,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     rethrowIfDeferred(error)
     return { kind: 'raised', startedAt: listing.startedAt, error: errorText(error) }
   }
-  const { inventory, classified, vanished, untracked, rechecks, endedConflicts, counts, expected } = rest
+  const { inventory, classified, forReview, vanished, untracked, rechecks, endedConflicts, counts, expected } = rest
   const verdicts: Inspected['verdicts'] = {}
   for (const { verdict } of classified) verdicts[verdict.reason] = (verdicts[verdict.reason] ?? 0) + 1
   const may = classified.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
@@ -109,6 +111,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     rechecks,
     endedConflicts,
     verdicts,
+    forReview,
     oursInScope: listing.tracked + managed,
     mayBeManaged: listing.tracked + may,
     expected: expected.expected,

@@ -57,7 +57,7 @@ export const findUntracked = async (
     return why && head?.existence === 'exists' ? [{ why, head, members }] : []
   })
   const all = [...foreign, ...(await withoutRef(context, listing))]
-    .map((one) => ({ ...one, deadline: lastDeadline(one.head) ?? Number.MAX_SAFE_INTEGER }))
+    .map((one) => ({ ...one, deadline: lastDeadline(one.head, now) ?? Number.MAX_SAFE_INTEGER }))
     .toSorted((a, b) => a.deadline - b.deadline)
   const targetOf = ({ head: { resource } }: Candidate): string => resourceKey(backend.provider, resource.location, resource.nativeId)
   const viewOf = (one: (typeof all)[number]): UntrackedView => {

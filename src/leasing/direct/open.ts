@@ -32,6 +32,8 @@ import type { DirectSession } from './types.ts'
 import { ApiError, ClientError, messageOf } from '../../client/errors.ts'
 import { readRateSettings } from '../settings/rates.ts'
 import { packageVersion } from '../../lib/package.ts'
+import { parseSweeps } from '../../model/settings/declared-sweeps.ts'
+import { directMachines } from '../../engine/direct/machines.ts'
 
 const userName = (): string => {
   try {
@@ -56,6 +58,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
   const data = settings.data.value
   const folder = join(data, 'direct')
   const rates = readRateSettings(caller.io.environment)
+  const { policyLabels } = parseSweeps(settings.sweeps.value)
   const store = await openDatabase(folder, settings.data.origin)
   caller.atEnd.push(() => store.close())
   // The command itself reports a failed create or a missing machine, so their events are not also warnings.
@@ -80,7 +83,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
     version: packageVersion(),
     eventsTtlMs: settings.eventsTtlSeconds.value * 1000,
     callsPerSecond: (provider) => rates.get(provider)?.value ?? null,
-    sweepSettings: () => sweepsOff('no coordinator'),
+    sweepSettings: () => ({ ...sweepsOff('no coordinator'), policyLabels }),
     watchClocks: false,
     queueFolder: join(folder, 'queue'),
   })
@@ -142,6 +145,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
           if (line !== '') say(line)
         })
       },
+      machines: () => answer(directMachines(runtime)),
       markReported: (leaseID) => answer(markReported(runtime, leaseID)),
       cleanDue: (leaseIDs, graceMs) => answer(cleanDue(runtime, leaseIDs, graceMs)),
       expiredBoxes: (graceMs, cleaned) => answer(expiredBoxes(runtime, graceMs, cleaned)),

@@ -15,6 +15,7 @@ import type { ExpiredBoxes } from '../../model/direct/overdue.ts'
 import type { DoctorCheck, ExplanationView } from '../../model/wire/index.ts'
 import type { RunKind } from '../../store/run-locks.ts'
 import type { Client } from '../../client/index.ts'
+import type { DirectMachineView } from '../../model/direct/machines.ts'
 
 export type { RenewedLease }
 
@@ -38,6 +39,8 @@ export interface Direct {
   /** Renews a work tree's expired box. */
   wake(leaseID: string, wanted: Wanted, options: NamedOptions): Promise<Wake>
   explain(key: string, graceMs: number | null): Promise<ExplanationView>
+  /** The recorded cloud machines and pods. Also saves their configured prices, which lists and totals then have. */
+  machines(): Promise<DirectMachineView[]>
   dataEnd(leaseID: string): Promise<DataEnd>
   doctor(provider: string | undefined): Promise<DoctorCheck[]>
   evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>

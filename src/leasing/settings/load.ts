@@ -4,7 +4,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { resolveConfig, shownValue, type SettingName, type Settings } from '../../model/settings/config.ts'
 import { definitions } from '../../model/settings/definitions.ts'
 import { switchOf } from '../../model/settings/sweep.ts'
-import { folderFileUse, keysFromFile, keyTrust } from '../../model/settings/trust.ts'
+import { folderFileUse, keysFromFile, trustOf } from '../../model/settings/trust.ts'
 import { findYamlFile, readConfigFile, type ConfigFile } from './config-file.ts'
 import { askApproval, isApproved, recordApproval, type Approval, type Prompter } from './approvals.ts'
 import { invalidInput } from '../../box/errors.ts'
@@ -46,7 +46,7 @@ const resolveWith = (file: ConfigFile | null, flags: SettingFlags, io: Surroundi
 /** The file's values that need approval, whether or not they are overridden. */
 const approvable = (file: ConfigFile | null, io: Surroundings): { settings: Settings; keys: SettingName[] } => {
   const settings = resolveWith(file, {}, { ...io, environment: {} })
-  return { settings, keys: keysFromFile(settings).filter((name) => keyTrust[name] === 'approval') }
+  return { settings, keys: keysFromFile(settings).filter((name) => trustOf(settings, name) === 'approval') }
 }
 
 /** Covers those values, and the foreign content of the file's data folder. */

@@ -29,7 +29,7 @@ const remedies: Record<Obstacle['failure'], string> = {
   permission: "Give the credentials that permission; the provider's guide lists what Leasehold needs",
   credentials: 'The credentials were rejected, so the result is unknown',
   protection: "Undo that at the provider, and exempt Leasehold's machines from the account rule that does it",
-  keep_tag: "Remove that tag, and exempt Leasehold's machines from the account rule that adds it",
+  keep_tag: "Remove that tag, and exempt Leasehold's machines from the account rule that adds it, or list it in sweeps.policyLabels",
 }
 
 export const isObstacle = (failure: FailureClass | undefined): failure is Obstacle['failure'] => Object.hasOwn(remedies, failure ?? '')

@@ -1,5 +1,7 @@
 /** Decides what `cleanup` does with a lease that has a valid claim. Dry runs and real runs use the same function. */
 import { iso } from '../../lib/iso-time.ts'
+import { redact } from '../../lib/redact.ts'
+import { hasAddedKeepLabel } from '../keeping/explicit-label.ts'
 import { wasInCascade } from '../keeping/launch.ts'
 import type { ReadMember } from '../keeping/member.ts'
 import { findSigns } from '../keeping/rule.ts'
@@ -11,6 +13,7 @@ import { decideExpiry } from './expiry.ts'
 import { waitKey } from './labels.ts'
 import { decideDirect, directReasons, graceMsOf } from './table.ts'
 import type { GuardState } from './guard-files.ts'
+import { isNearExpiry, keepsOrphanExplicitly } from '../reports/disposition.ts'
 
 /**
  * `forget`: the box is gone, so its claim and anything else created for it are deleted. `report`: nothing is done, and it needs manual
@@ -41,6 +44,7 @@ export const cleanupReasons = {
   other_account: { action: 'report', text: 'the credentials are for another account' },
   unreadable: { action: 'report', text: 'it cannot be read' },
   not_ours: { action: 'report', text: 'the existing resource cannot be verified as the claimed one' },
+  duplicate: { action: 'report', text: 'a failed create left it, and its lease does not use it' },
   kept_unready: { action: 'report', text: 'its creation was interrupted and it is marked keep, so only "leasehold stop" deletes it' },
   removal_closed: {
     action: 'report',
@@ -53,6 +57,8 @@ export interface CleanupVerdict {
   action: CleanupAction
   reason: CleanupReason
   why: string
+  /** Of an expired box without a claim: the guessed label that keeps it, if that needs review. */
+  guessedLabel?: string
 }
 
 export const verdictOf = (reason: CleanupReason, detail?: string): CleanupVerdict => {
@@ -78,6 +84,7 @@ export interface UnclaimedGroup {
   cascadeKinds: readonly string[]
   /** How long a create may take until its machine is listed, in ms. */
   creatingMs: number
+  policyLabels?: readonly string[] | undefined
 }
 
 /** Only the machine's labels are renewed. Its remains show its first expiry, and no command can be running in them. */
@@ -107,7 +114,8 @@ export const withIgnoredWait = <V extends CleanupVerdict>(verdict: V, stay: Stay
     : verdict
 
 /** The expiry rules, the wait and the keep rule for a box without a local claim. Its user was never asked, so it is kept like an orphan. */
-export const decideUnclaimed = ({ head, others, ownerKind, cascadeKinds, creatingMs }: UnclaimedGroup, nowMs: number): CleanupVerdict => {
+export const decideUnclaimed = (group: UnclaimedGroup, nowMs: number): CleanupVerdict => {
+  const { head, others, ownerKind, cascadeKinds, creatingMs, policyLabels } = group
   const labels = head.labels ?? null
   const hasMachine = head.resource.kind === ownerKind
   const decision = hasMachine ? decideExpiry(head, nowMs) : decideRemains(labels, creatingMs, nowMs)
@@ -120,6 +128,7 @@ export const decideUnclaimed = ({ head, others, ownerKind, cascadeKinds, creatin
     goneIds: [],
     ownerKind,
     requested: { keepLabels: [], cascadeKinds },
+    policyLabels,
     companions: members.map((member) => ({ resource: member.resource, cascade: wasInCascade(member, cascadeKinds, hasMachine) })),
     power: null,
     discard: null,
@@ -131,7 +140,12 @@ export const decideUnclaimed = ({ head, others, ownerKind, cascadeKinds, creatin
   const saved = signsWith(signs, 'member')
   // A listing may lack members, so the removal's own read decides about attachments and the group's shape.
   const [sign] = saved.length === members.length ? saved : signs.filter(({ code }) => ofLabels.has(code))
-  return sign === undefined ? decision : verdictOf('keep', signText(sign))
+  if (sign === undefined) return decision
+  const guess = signs.find(({ guessedLabel, until }) => guessedLabel !== undefined && !isNearExpiry(until, nowMs))?.guessedLabel
+  const hasAddedLabel = members.some((member) => hasAddedKeepLabel(member.labels ?? {}))
+  const codes = signs.map(({ code }) => code).filter((code) => code !== 'keep-label' || hasAddedLabel)
+  const needsReview = guess !== undefined && !keepsOrphanExplicitly(codes)
+  return { ...verdictOf('keep', signText(sign)), ...(needsReview ? { guessedLabel: redact(guess) } : {}) }
 }
 
 /** What a fresh read of a lease's box shows. */

@@ -46,6 +46,7 @@ const topics: readonly Topic[] = [
     fine: 'none found',
     remedy: 'cleanup skips these: check the credentials and "leasehold admin claims show", or release the lease with "leasehold stop"',
     remedyByReason: {
+      duplicate: 'delete it at the provider, because no command of direct mode does',
       removal_closed: '"leasehold status ID" names the remaining resources, and the claim file is claims/ID.json in the data folder',
     },
   },

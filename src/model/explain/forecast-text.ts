@@ -251,6 +251,7 @@ const briefText = ({ ends, standing, blockedBy, next }: Forecast, now: number): 
   const blocked = blocks.length === 0 ? '' : ` (blocked by: ${[...new Set(blocks)].join(', ')})`
   const byOperator = next.some(({ discards }) => discards) ? '"leasehold discard"' : 'manual deletion'
   if (end === undefined) return `${(standing && standingBriefs[standing]) ?? byOperator}${blocked}`
+  if (end.by === 'sweep' && blocks.length > 0 && next.some(({ discards }) => discards)) return `${byOperator}${blocked}`
   if (end.condition === 'refusal-ends') return `a retry of its refused deletion${blocked}`
   if (end.dependsOn !== null) return `${enderNames[end.by]}, if ${end.dependsOn}${blocked}`
   const name = end.condition === 'create-fails' ? 'a failed create, or expiry' : enderNames[end.by]

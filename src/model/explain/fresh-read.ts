@@ -132,7 +132,7 @@ const withoutSign = ({ tree, heldBack, outlook: { blocks = [], readAt, ...outloo
   outlook: {
     ...withNotes(outlook, `The cause that kept it at ${iso(readAt ?? now)} has been removed since.`),
     blocks: blocks.filter((one) => !isSign(one)),
-    next: outlook.next.filter(({ command }) => command),
+    next: outlook.next.filter(({ command, discards, holds }) => command && !discards && !holds),
   },
 })
 

@@ -103,7 +103,8 @@ export const explain = (input: ExplainInput): Explanation => {
   const isOutdated = isNewer && input.stops?.some(postponesBackstop) === true
   const verdictText = isOutdated ? reason.text : (verdict.text ?? reason.text)
   const text = hasHoldEnded ? 'A hold protected the resource at the last sweep, and has ended since.' : verdictText
-  const isSign = verdict.reason === 'protected.keep' || verdict.reason === 'protected.provider'
+  const isEndlessExpiry = verdict.reason === 'protected.expiry' && verdict.until === null
+  const isSign = verdict.reason === 'protected.keep' || verdict.reason === 'protected.provider' || isEndlessExpiry
   const causes = blockersOf(input, blocks).map((one): Blocker => (isSign ? { ...one, kind: 'sign' } : one))
   const listsBlocks = isSign || verdict.kind === 'settling' || isNewer
   const heldBack = listsBlocks ? [...blocks, ...causes] : causes

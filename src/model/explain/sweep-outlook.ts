@@ -8,6 +8,8 @@ import { advance, eligibleAt, isEligible, type Quarantine } from '../sweep/quara
 import type { Verdict } from '../sweep/verdict-case.ts'
 import { endOfBlocks, withBlocks, withNotes, type Blocker, type Cause, type Outlook } from './forecast.ts'
 import { advice, enableDeleteMode, holdStep, noAction, step, type Step } from './next-step.ts'
+import { isNeverPolicy } from '../labels/policy.ts'
+import { isNearExpiry } from '../reports/disposition.ts'
 
 export interface SweepFacts {
   mode: SweepMode
@@ -149,6 +151,24 @@ const heldOutlook = (input: ExplainInput, blocks: readonly Blocker[]): Outlook =
   return withNotes({ ...outlook, causes }, ...(input.mode === 'delete' ? [restart] : []))
 }
 
+const isGuess = ({ verdict, now }: ExplainInput): boolean => verdict.guessedLabels !== undefined && !isNearExpiry(verdict.until, now)
+
+/** For guessed labels: delete the orphan, keep it explicitly, or declare the labels a policy's. Each ends the review. */
+const guessSteps = ({ verdict: { guessedLabels = [], discardKeys = [] }, target, mode, manual }: ExplainInput): Step[] => {
+  const discard: Step = { ...step(`discard ${discardKeys.join(' ')} --reason TEXT`, 'delete it'), discards: true }
+  const byHand = advice(`If it is unwanted, delete it at the provider${manual ? `: ${manual}` : '.'}`)
+  const pairs = guessedLabels.filter((pair) => !isNeverPolicy(pair)).map((pair) => JSON.stringify(pair))
+  const setting = advice(
+    `If a policy sets the label, add ${pairs.join(', ')} to the setting sweeps.policyLabels, and restart the coordinator.`,
+  )
+  return [
+    mode === 'delete' && discardKeys.length > 0 ? discard : byHand,
+    holdStep(target, 'or keep it'),
+    ...(pairs.length > 0 ? [setting] : []),
+    step('sweep', 'then evaluate the resource again'),
+  ]
+}
+
 /** The end of an expiry label triggers no sweep, so only the periodic full sweep is certain to notice it. */
 const expiryOutlook = (input: ExplainInput, until: number): Outlook => {
   const delay = `On an idle account, the sweep that starts the quarantine can be up to ${briefDuration(fullSweepMs)} late.`
@@ -157,10 +177,12 @@ const expiryOutlook = (input: ExplainInput, until: number): Outlook => {
   return {
     ...withNotes(after, `Its expiry label protects it until ${iso(until)}.`),
     readAt: input.judgedAt,
-    next: [
-      advice('To allow deletion sooner, remove the label at the provider.'),
-      step('sweep', 'then, or after that time, start the quarantine'),
-    ],
+    next: isGuess(input)
+      ? guessSteps(input)
+      : [
+          advice('To allow deletion sooner, remove the label at the provider.'),
+          step('sweep', 'then, or after that time, start the quarantine'),
+        ],
   }
 }
 
@@ -170,7 +192,7 @@ const signOutlook = (input: ExplainInput, signs: readonly Blocker[], remedy: str
   blocks: signs.map(({ what }) => ({ kind: 'sign', what, until: null })),
   notes: [],
   readAt: input.judgedAt,
-  next: [advice(remedy), step('sweep', 'then evaluate the resource again')],
+  next: isGuess(input) ? guessSteps(input) : [advice(remedy), step('sweep', 'then evaluate the resource again')],
 })
 
 /** In another mode than `delete`, a discard would delete nothing. */
@@ -207,8 +229,15 @@ const unblockedOutlook = (input: ExplainInput, blocks: readonly Blocker[], cause
     return signOutlook(input, causes, 'To allow deletion, remove the label at the provider or set it to false.')
   if (reason === 'protected.provider') return signOutlook(input, causes, 'To allow deletion, turn the protection off at the provider.')
   if (reason === 'protected.saved') return { standing: 'saved', next: [step(`discard ${input.target} --reason TEXT`, 'delete it')] }
-  if (reason === 'protected.expiry' && until !== null) return expiryOutlook(input, until)
-  if (reason === 'protected.report-only' && input.sweeps?.problems.length)
+  if (reason === 'protected.expiry')
+    return until === null ? signOutlook(input, causes, 'To allow deletion, remove the label at the provider.') : expiryOutlook(input, until)
+  if (reason === 'protected.labels-unreadable') {
+    const repair = advice(
+      `Restore its labels or the permission to read them, or delete it at the provider${input.manual ? `: ${input.manual}` : '.'}`,
+    )
+    return { ...unclassified(input), next: [repair, step('sweep', 'then evaluate the resource again')] }
+  }
+  if ((reason === 'protected.report-only' || reason === 'protected.member-not-listed') && input.sweeps?.problems.length)
     return {
       ...withNotes(unclassified(input), 'The problem below may hide part of the group, so a complete sweep decides.'),
       next: fixListing(input.sweeps.problems),

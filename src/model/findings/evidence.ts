@@ -39,6 +39,8 @@ export interface RecordedVerdict extends Pick<Verdict, 'kind' | 'facts' | 'until
   text?: Verdict['text']
   backstop?: Verdict['backstop']
   discardKeys?: Verdict['discardKeys']
+  signs?: Verdict['signs']
+  guessedLabels?: Verdict['guessedLabels']
 }
 
 /** A group of resources that a sweep classified. */
@@ -118,6 +120,7 @@ interface EvidenceByCode {
   'retained-overdue': { lease: string; owner: string; retainedAt: string; retainUntil: string }
   kept: KeptEvidence
   'kept-overdue': KeptEvidence
+  'host-idle': { ref: string; idleSince: string }
   'backstop-due': { ref: string; destroyedAt: string }
   'backstop-lost': { ref: string; why: string }
   orphan: GroupEvidence

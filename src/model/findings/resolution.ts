@@ -22,6 +22,7 @@ export const findingResolutions: Record<FindingCode, Resolution> = {
   'retained-overdue': { by: 'check', when: 'The box is released for deletion or is gone.' },
   kept: { by: 'check', when: keepingEnds },
   'kept-overdue': { by: 'check', when: keepingEnds },
+  'host-idle': { by: 'check', when: 'The host is used, kept explicitly or released.' },
   'backstop-due': { by: 'check', when: 'The backstop is postponed, the deletion resumes, or the machine is gone.' },
   'backstop-lost': { by: 'check', when: 'A listing shows the machine with its backstop, or the machine is gone.' },
   orphan: { by: 'check', when: groupIsReclassified },

@@ -42,3 +42,6 @@ export const explicitKeepLabels = (labels: Labels): string[] =>
 
 /** The key of the explicit keep label, as written; null if there is none. */
 export const explicitKeepLabel = (labels: Labels): string | null => explicitKeepLabels(labels)[0] ?? null
+
+/** For a resource without a record: whether it has more explicit keep labels than its create asked for. */
+export const hasAddedKeepLabel = (labels: Labels): boolean => explicitKeepLabels(labels).length > (Number(labels[requestedKeepLabels]) || 0)

@@ -78,6 +78,8 @@ export interface KeepingRecord {
   hasBooted?: boolean
   /** The backend's `scratchLabel`. */
   scratchLabel?: string | undefined
+  /** The setting `sweeps.policyLabels`. */
+  policyLabels?: readonly string[] | undefined
 }
 
 /** The native ids of the companions that count as saved if they are found without their machine. */

@@ -4,6 +4,7 @@
  */
 import { expiryLabel } from '../labels/expiry.ts'
 import { keepLabel } from '../labels/keep.ts'
+import { withoutPolicyLabels } from '../labels/policy.ts'
 import { isSameMember } from '../removal/identity.ts'
 import { explicitKeepLabels, hasSavedLabel, plainKey, withoutSavedLabel } from './explicit-label.ts'
 import type { ReadMember, Dependent } from './member.ts'
@@ -138,13 +139,13 @@ const doubtsAmong = (member: ReadMember, labels: Labels, now: number): Sign[] =>
   const detail = labelText(labels, key) + (expiry?.until === null ? ', which is not a readable time' : '')
   const found =
     expiry === null ? sign('possible-keep-label', member, detail) : { ...sign('expiry-label', member, detail), until: expiry.until }
-  return [found, ...doubtsAmong(member, others, now)]
+  return [{ ...found, guessedLabel: `${key}=${labels[key] ?? ''}` }, ...doubtsAmong(member, others, now)]
 }
 
-const labelDoubts = ({ now }: KeepingFacts, member: ReadMember): Sign[] => {
+const labelDoubts = ({ now, policyLabels }: KeepingFacts, member: ReadMember): Sign[] => {
   if (member.labels === undefined) return []
   if (member.labels === null) return [sign('labels-unreadable', member, 'its labels cannot be read, and one of them may protect it')]
-  return doubtsAmong(member, withoutSavedLabel(member.labels), now)
+  return doubtsAmong(member, withoutPolicyLabels(withoutSavedLabel(member.labels), policyLabels), now)
 }
 
 /** The attachments that someone added to a member, and that survive its deletion. */

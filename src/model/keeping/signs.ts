@@ -44,6 +44,8 @@ export interface Sign {
   member: { kind: string; nativeId: string } | null
   /** What was found, such as `label DoNotDelete=true`. */
   detail: string
+  /** Of a guessed keep or expiry label: its `KEY=VALUE`. */
+  guessedLabel?: string
   /** Of `foreign-cascade`: the native id of the foreign resource. */
   foreignId?: string
   /** When it ends by itself, in ms. */

@@ -104,11 +104,14 @@ export const keepLabel = (labels: Readonly<Record<string, string>>): string | nu
 export const keepTagWarnings = (tags: Readonly<Record<string, string>> = {}): string[] =>
   Object.entries(tags)
     .filter(([key, value]) => keepLabel({ [key]: value }) !== null)
-    .map(([key]) => `the tag "${key}" acts as a keep label, so sweeps will not delete this backend's orphans`)
+    .map(
+      ([key]) =>
+        `the tag "${key}" acts as a keep label, so sweeps will not delete this backend's orphans unless sweeps.policyLabels lists it`,
+    )
 
 /**
- * The keep label that the lease itself specifies, regardless of the box's actual labels; null if there is none.
+ * The labels that may keep a lease's orphan, regardless of the box's actual labels.
  * @param lease `labels` as JSON
  */
-export const keepOfLease = (lease: { keep: number; labels: string }): string | null =>
-  lease.keep === 1 ? 'keep' : keepLabel(JSON.parse(lease.labels) as Record<string, string>)
+export const keepLabelsOfLease = (lease: { keep: number; labels: string }): Record<string, string> =>
+  lease.keep === 1 ? { keep: 'true' } : (JSON.parse(lease.labels) as Record<string, string>)

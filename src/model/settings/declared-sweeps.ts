@@ -1,5 +1,6 @@
-/** The setting `sweeps`. Each of its values stands in for one sweep variable, and applies unless that variable is set. */
+/** The setting `sweeps`. Each mode, interval and grace period stands in for one sweep variable, and applies unless that variable is set. */
 import { isMapping, parseMapping } from '../../lib/mapping.ts'
+import { isNeverPolicy } from '../labels/policy.ts'
 import { checkFields, secondsOf, type Field } from './fields.ts'
 import { globalVariable, providerVariable, sweepModes, type SweepMode } from './sweep.ts'
 
@@ -22,13 +23,29 @@ const durations = ({ interval, grace }: Policy, variable: (name: string) => stri
   ...(grace === undefined ? {} : { [variable('GRACE_SECONDS')]: String(secondsOf(grace)) }),
 })
 
-/** @returns the variables that the declaration sets, and the providers that it names @throws Error whose message follows the name of the setting */
-export const parseSweeps = (json: string | null): { variables: Record<string, string>; providers: string[] } => {
+const isPairs = (value: unknown): boolean => Array.isArray(value) && value.every((pair) => typeof pair === 'string' && /^[^=]+=/.test(pair))
+
+export interface DeclaredSweeps {
+  variables: Record<string, string>
+  /** The providers that it names. */
+  providers: string[]
+  policyLabels: string[]
+}
+
+/** @throws Error whose message follows the name of the setting */
+export const parseSweeps = (json: string | null): DeclaredSweeps => {
   const fields: Record<string, Field> = {
     ...policyFields,
     providers: [isMapping, 'a mapping of provider names to mode, interval and grace'],
+    policyLabels: [isPairs, 'a list of KEY=VALUE pairs, such as [autoShutdown=false]'],
   }
-  const all: Policy & { providers?: object } = checkFields(parseMapping(json ?? '{}'), fields, 'is invalid')
+  const all: Policy & { providers?: object; policyLabels?: string[] } = checkFields(parseMapping(json ?? '{}'), fields, 'is invalid')
+  const { policyLabels = [] } = all
+  const [refusedKey] = policyLabels.find(isNeverPolicy)?.split('=') ?? []
+  if (refusedKey !== undefined)
+    throw new Error(
+      `is invalid: policyLabels cannot list "${refusedKey}", which is an explicit keep label or Leasehold's own. Remove it, and use "leasehold discard" for such an orphan`,
+    )
   const variables = { ...(all.mode ? { [globalVariable('MODE')]: all.mode } : {}), ...durations(all, globalVariable) }
   for (const [provider, entry] of Object.entries(all.providers ?? {})) {
     const own: Policy = checkFields(entry, policyFields, `has an invalid entry "${provider}"`)
@@ -36,5 +53,5 @@ export const parseSweeps = (json: string | null): { variables: Record<string, st
     if (own.mode) variables[variable(own.mode === 'off' ? 'ENABLED' : 'DELETE')] = own.mode === 'delete' ? 'on' : 'off'
     Object.assign(variables, durations(own, variable))
   }
-  return { variables, providers: Object.keys(all.providers ?? {}) }
+  return { variables, providers: Object.keys(all.providers ?? {}), policyLabels }
 }

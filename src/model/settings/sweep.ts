@@ -16,6 +16,8 @@ export interface SweepSettings {
   reportEveryMs: Setting<number>
   /** In delete mode, idle dedicated hosts are released too. */
   releasesHosts?: true
+  /** The `KEY=VALUE` pairs that are no wish to keep an orphan. */
+  policyLabels?: readonly string[]
 }
 
 export type Environment = Readonly<Record<string, string | undefined>>

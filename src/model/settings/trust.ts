@@ -1,4 +1,5 @@
 /** Decides what a `leasehold.yml` in the working directory may set without approval. Someone else may have written it. */
+import { parseSweeps } from './declared-sweeps.ts'
 import { settingNames } from './definitions.ts'
 import type { SettingName, Settings } from './index.ts'
 
@@ -65,6 +66,10 @@ export const keyTrust: Record<SettingName, 'harmless' | 'approval'> = {
   pruneVolumeGraceSeconds: 'harmless',
 }
 
+/** `sweeps.policyLabels` lets `cleanup --adopt-expired` delete other users' boxes that a label protects. */
+export const trustOf = (settings: Settings, name: SettingName): 'harmless' | 'approval' =>
+  name === 'sweeps' && parseSweeps(settings.sweeps.value).policyLabels.length > 0 ? 'approval' : keyTrust[name]
+
 /** The keys whose value in effect is the file's. */
 export const keysFromFile = (settings: Settings): SettingName[] => settingNames.filter((name) => settings[name].from === 'file')
 
@@ -86,8 +91,8 @@ export type FolderFileUse =
 /** For a file that has no approval. */
 export const folderFileUse = ({ wanted, own, chosen, isBareCiJob }: FolderFileFacts): FolderFileUse => {
   const changed = keysFromFile(wanted).filter((name) => wanted[name].value !== own[name].value)
-  const usable = changed.filter((name) => (keyTrust[name] === 'harmless' ? own[name].from === undefined : chosen.includes(name)))
-  const open = changed.filter((name) => keyTrust[name] === 'approval' && !usable.includes(name))
+  const usable = changed.filter((name) => (trustOf(wanted, name) === 'harmless' ? own[name].from === undefined : chosen.includes(name)))
+  const open = changed.filter((name) => trustOf(wanted, name) === 'approval' && !usable.includes(name))
   if (open.length === 0) return { kind: 'use', keys: usable }
   if (isBareCiJob && open.includes('url') && wanted.url.value !== 'none')
     return { kind: 'url-only', ignored: changed.filter((name) => name !== 'url') }

@@ -59,8 +59,8 @@ export interface LeaseEvidence {
   state: LeaseState
   /** The lease was released with its box retained. */
   retained: boolean
-  /** The lease's keep label, which blocks orphan removal as one on the box would; null or missing if there is none. */
-  keep?: string | null
+  /** The lease's labels that the box does not carry. A keep label among them blocks orphan removal as one on the box would. */
+  keepLabels?: Readonly<Record<string, string>>
 }
 
 /** A removal of this ref. The members that it bound are recorded permanently. */
@@ -72,6 +72,8 @@ export interface RemovalEvidence {
    * What blocks an orphan removal that has started, and may have deleted some members. Null or missing if it is not blocked or not started.
    */
   stoppedBy?: string | null
+  /** A sweep ordered it. */
+  isOfOrphan?: boolean
   bound: readonly { scope: string; location: string; kind: string; immutableId: string; nativeId: string }[]
   /** The immutable ids of the members whose deletion is verified; missing if unknown. */
   progress?: readonly string[]
@@ -117,6 +119,7 @@ export interface SweepPolicy {
   defaults: Pick<SweepPolicy, 'marginMs' | 'attemptMs'>
   /** Missing if the provider's machines have none. `afterTtlMs`: how long after its lease's TTL it fires. */
   backstop?: { afterTtlMs: number; onlyStops: boolean }
+  policyLabels?: readonly string[] | undefined
   /** The active holds. */
   holds: readonly HoldFacts[]
   own: OwnIdentity

@@ -5,6 +5,7 @@ import type { Inventory } from './inventory.ts'
 import type { ShownBackstop } from './newer.ts'
 import type { Proof } from './ownership.ts'
 import type { ReasonOf, VerdictKind } from './verdict-reasons.ts'
+import type { SignCode } from '../keeping/signs.ts'
 
 interface VerdictOf<K extends VerdictKind> {
   kind: K
@@ -16,8 +17,12 @@ interface VerdictOf<K extends VerdictKind> {
   until: number | null
   /** The backstop that its machine shows, if no record describes that machine. */
   backstop?: ShownBackstop
-  /** Of a group that is newer than a backup: the resources that one `discard` must name. */
+  /** Of a group that is newer than a backup, or that guessed labels keep: the resources that one `discard` must name. */
   discardKeys?: readonly string[]
+  /** Of a group that a sign protects: all of its signs. */
+  signs?: readonly SignCode[]
+  /** Each as `KEY=VALUE`. Missing if the group is also kept explicitly. */
+  guessedLabels?: readonly string[]
 }
 export type OrphanVerdict = VerdictOf<'orphan'> & { proofs: readonly Proof[] }
 export type Verdict = { [K in Exclude<VerdictKind, 'orphan'>]: VerdictOf<K> }[Exclude<VerdictKind, 'orphan'>] | OrphanVerdict

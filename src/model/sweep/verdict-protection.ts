@@ -15,6 +15,8 @@ import type { Group } from './group.ts'
 import { ownerAndDeadline } from './newer.ts'
 import { shapeOf, type Shape, type ShapeMember, type Topology } from '../removal/topology.ts'
 import { conclude, fact, type Case, type Other, type Verdict } from './verdict-case.ts'
+import { keepOfLease } from '../labels/policy.ts'
+import { keepsOrphanExplicitly } from '../reports/disposition.ts'
 
 const holdOn = ({ group, evidence, ledger, policy }: Case): HoldFacts | undefined =>
   policy.holds.length === 0
@@ -34,6 +36,7 @@ const isSaved = (signs: readonly Sign[], { resource }: ObservedResource): boolea
 export interface SignBasis {
   ownerKind: string
   topology?: Topology | undefined
+  policyLabels?: readonly string[] | undefined
   now: number
 }
 
@@ -53,6 +56,7 @@ export const signsOfGroup = (group: Group, evidence: RefEvidence | null, facts: 
     companions,
     power,
     discard,
+    policyLabels: facts.policyLabels,
     block: null,
     isRetained: false,
     standing: 'orphan',
@@ -155,6 +159,32 @@ const classifyNewer = ({ group, policy, clock, listed }: Case, signs: readonly S
   return { ...conclude('protected.newer-than-backup', facts), text, discardKeys }
 }
 
+/** @param discardKeys empty if the label is only in the records, where no discard overrides it */
+const withGuess = (verdict: Verdict, labels: readonly string[], discardKeys: readonly string[]): Verdict => {
+  const guessedLabels = [...new Set(labels)].map((label) => redact(label))
+  const subject = guessedLabels.length === 1 ? 'The label' : 'The labels'
+  return { ...verdict, text: `${subject} ${guessedLabels.join(', ')} may be meant to keep this orphan.`, guessedLabels, discardKeys }
+}
+
+const protectedBy = ({ group, policy, clock, listed }: Case, reason: Other, sign: Sign, signs: readonly Sign[]): Verdict => {
+  const cause = fact('listing', clock.listingStartedAt, signText(sign))
+  const verdict = { ...conclude(reason, [listed, cause], sign.until ?? null), signs: [...new Set(signs.map(({ code }) => code))] }
+  if (sign.guessedLabel === undefined || keepsOrphanExplicitly(verdict.signs)) return verdict
+  const guesses = signs.filter(({ guessedLabel }) => guessedLabel !== undefined)
+  const labels = guesses.flatMap(({ guessedLabel }) => guessedLabel ?? [])
+  const keys = new Set(guesses.map((one) => resourceKey(policy.provider, group.location, idOfSign(one) ?? '')))
+  return withGuess(verdict, labels, [...keys])
+}
+
+/** A fleet's box has no lease labels, so its lease's keep setting exists only in the database. */
+const classifyLease = ({ evidence: { lease, readAt }, policy, listed }: Case, signs: readonly Sign[]): Verdict | null => {
+  const labels = lease?.keepLabels ?? {}
+  const key = keepOfLease(labels, policy.policyLabels)
+  if (lease === null || key === null) return null
+  const verdict = conclude('protected.keep', [listed, fact('lease', readAt, `its lease ${lease.id} has "${key}"`)])
+  return withGuess({ ...verdict, signs: signs.map(({ code }) => code) }, [`${key}=${labels[key] ?? ''}`], [])
+}
+
 /** The verdict of each sign that has its own, in order. The others are reported with the group's shape. */
 const reasons: readonly (readonly [SignCode, Other])[] = [
   ['keep-label', 'protected.keep'],
@@ -173,17 +203,15 @@ export const classifyProtection = (one: Case): Verdict | null => {
   const newer = classifyNewer(one, signs, hold)
   if (newer) return newer
   if (hold) return conclude('protected.hold', [listed, holdFact(hold, clock.now)])
-  const protectedBy = (reason: Other, sign: Sign): Verdict =>
-    conclude(reason, [listed, fact('listing', clock.listingStartedAt, signText(sign))], sign.until ?? null)
   for (const [code, reason] of reasons) {
     // Of several expiry labels the latest counts, and an unreadable one never ends.
     const [sign] = signs.filter((other) => other.code === code).toSorted((a, b) => (b.until ?? Infinity) - (a.until ?? Infinity) || 0)
-    if (sign) return protectedBy(reason, sign)
+    if (sign) return protectedBy(one, reason, sign, signs)
   }
-  // A fleet's box has no lease labels, so its lease's keep setting exists only in the database.
-  const { lease, readAt } = evidence
-  if (lease?.keep != null) return conclude('protected.keep', [listed, fact('lease', readAt, `its lease ${lease.id} has "${lease.keep}"`)])
+  const byLease = classifyLease(one, signs)
+  if (byLease) return byLease
   const [saved] = signsWith(signs, 'member')
-  if (saved && group.members.every((member) => isSaved(signs, member))) return protectedBy('protected.saved', saved)
+  if (saved && group.members.every((member) => isSaved(signs, member)))
+    return protectedBy(one, 'protected.saved', saved, signsWith(signs, 'member'))
   return classifyRecords(one) ?? classifyShape(one, signs)
 }

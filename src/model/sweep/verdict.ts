@@ -179,7 +179,14 @@ const classifyInFlight = (one: Case): Verdict | null => {
     (candidate) =>
       candidate.open && (candidate.attemptId === groupAttempt?.id || candidate.bound.some((bound) => ids.has(bound.immutableId))),
   )
-  if (removal?.stoppedBy != null) return conclude('protected.removal-held', [...facts, ...blockedFacts(removal, evidence.readAt)])
+  // A guessed label blocks an orphan's removal indefinitely, so the verdict must show that it needs review.
+  const protection = removal?.isOfOrphan ? classifyProtection(one) : null
+  const guessedLabels = protection?.guessedLabels
+  if (removal?.stoppedBy != null) {
+    const held = conclude('protected.removal-held', [...facts, ...blockedFacts(removal, evidence.readAt)])
+    return guessedLabels ? { ...held, guessedLabels } : held
+  }
+  if (protection && guessedLabels) return protection
   if (removal) return conclude('inFlight.removal-open', [...facts, fact('removal', evidence.readAt, `removal ${removal.id} is open`)])
   if (groupAttempt?.outcome === 'open' && clock.now < stuckAt(groupAttempt))
     return conclude(

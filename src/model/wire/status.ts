@@ -145,6 +145,8 @@ export interface StatusView {
   stops: StopView[]
   /** Which machines `running` lacks after a restore; null if none. Older coordinators omit it. */
   notCounted?: string | null
+  /** How many untracked resources the last sweeps saw. `running` lacks them. */
+  untracked?: number
   /** Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while. */
   circuits: CircuitView[]
   /** Backends whose last sweep could not list all of their account. */
@@ -158,7 +160,7 @@ export interface StatusView {
   troubles: TroubleView[]
   /** Counts of open findings. */
   findingsByCode: Record<string, number>
-  /** The codes among these that need manual review. */
+  /** The codes among these that always need manual review. `review` is the whole queue. */
   forPerson: string[]
   /** What waits for an operator. */
   review: ReviewQueueView

@@ -168,6 +168,8 @@ export interface SweepView {
   counts: { listed: number; expected: number; seen: number; groups: number; oursInScope: number }
   /** The number of groups for each reason code, without the plainly tracked ones. */
   verdicts: Record<string, number>
+  /** Those among them that need review, without orphans. Reports of older versions omit it. */
+  forReview?: Record<string, number>
   /** The deletions planned within the limits; null: none. For a dry run in report mode: what delete mode would do. */
   plan: SweepPlanView | null
   /** Up to 200 open orphans; null for an earlier sweep. */

@@ -210,6 +210,8 @@ export interface FindingView {
   resolvedAt: string | null
   /** Set if an operator resolved or dismissed the finding. */
   review: { action: 'resolve' | 'dismiss'; by: string; reason: string } | null
+  /** Of an open finding: what accounts for its resources. `review`: nothing does. */
+  disposition?: 'in-use' | 'scheduled' | 'kept' | 'review'
   /** Only in a list with `forecast=true`, for open `orphan` and `protected` findings. */
   forecast?: ForecastView
   /** The requested filters that cannot be evaluated for this item: owner, kind, label. Only in a filtered list, if there are any. */

@@ -106,6 +106,23 @@ withAws('Mac hosts', () => {
     expect(await listHosts(one.context, root, { all: true })).toEqual([])
   })
 
+  it.each(['released', 'held'])(
+    'reports a host after three idle and releasable days with automatic release off, until it is %s',
+    async (how) => {
+      const one = await open({})
+      const { id } = await one.allocate()
+      await one.age()
+      await one.pass(3 * 24 * 60 - 30)
+      expect(await one.findings()).toEqual([])
+      await one.pass(60)
+      expect(await one.findings()).toMatchObject([{ code: 'host-idle', disposition: 'review', target: { id } }])
+      if (how === 'released') await releaseHost(one.context, root, id)
+      else await addHold(one.context, root, { targetType: 'instance', targetID: id, reason: 'for the release build' })
+      await one.pass(5, 3)
+      expect([await one.findings(), one.sent('ReleaseHosts')]).toEqual([[], how === 'released' ? 1 : 0])
+    },
+  )
+
   it('runs one lease at a time on a host, and never allocates one for a lease', async () => {
     const one = await open()
     const noHost = { state: 'failed', failureError: expect.stringContaining('leasehold admin hosts allocate') }

@@ -151,11 +151,11 @@ eachStore('billed machines', (openStore) => {
       launch(c, 'bare', { leasehold_ref: null }),
       launch(c, 'iso', { expires_at: new Date(t0).toISOString() }),
       launch(c, 'date', { expires_at: '2020-01-01' }),
+      launch(c, 'odd', { expires_at: 'soon' }),
     ]
     const spared = [
       launch(c, 'held'),
       launch(c, 'kept', { keep: 'true' }),
-      launch(c, 'odd', { expires_at: 'soon' }),
       launch(c, 'later', { expires_at: new Date(t0 + 24 * hour * 1000).toISOString() }),
     ]
     c.cloud.rearm(spared[0], 72 * 3_600_000)

@@ -1,6 +1,6 @@
 /** A create whose response was lost, in an account where another resource's tags are unreadable. */
 import { afterEach, expect, it } from 'vitest'
-import { needingReview, openFindingsByCode } from '../../../src/engine/admin/health/problems.ts'
+import { findingsForReview } from '../../../src/engine/admin/health/review-queue.ts'
 import { createLease } from '../../../src/engine/leases/index.ts'
 import { ann } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -44,7 +44,8 @@ eachStore('an uncertain create beside unreadable tags', (open) => {
     expect((await one.leaseView(id)).state).toBe('provisioning')
     expect(one.count('create')).toBe(1)
     // The findings that `status` and `doctor` list for manual review.
-    expect(needingReview(await one.store.read((session) => openFindingsByCode(session, null)))).toContainEqual(['stuck', 1])
+    const queue = await one.store.read((session) => findingsForReview(session, one.engine.context, null))
+    expect(queue.filter(({ code }) => code === 'stuck')).toHaveLength(1)
     one.cloud.setTags(theirs, {})
     await one.advanceUntil(async () => (await one.leaseView(id)).state === 'active', 'it goes on', 30)
     expect(await told()).toEqual([])

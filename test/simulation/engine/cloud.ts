@@ -35,6 +35,8 @@ export interface Nature {
   lateMs: number
   /** Others change a disk right after its machine is deleted. */
   rescues?: boolean
+  /** Labels that a policy adds to every new resource. */
+  companyTags?: Record<string, string>
   /** A returned box of a pool can be wiped. */
   wipes?: boolean
   /** The engine may repeat an ambiguous create. */
@@ -58,7 +60,7 @@ export interface LyingCloud {
 
 /** @param now the store's time in ms */
 export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): LyingCloud => {
-  const account = makeThings(nature.disks, now)
+  const account = makeThings(nature.disks, now, nature.companyTags)
   const { all: things, exists, visible, living, byImmutableId, end } = account
   const meddle = makeStrangers(chance, account, now)
   let calmed = false

@@ -20,6 +20,8 @@ export interface Mutant {
   monotonic?: 'runs' | 'stands'
   /** Limits that the engine uses instead of the configured ones. */
   limits?: LimitPolicy
+  /** A defect in what the review queue alone sees. */
+  reviewStore?: (store: Store) => Store
   /** A defect in what `explain` alone sees. */
   explain?: (context: EngineContext) => EngineContext
 }

@@ -11,6 +11,9 @@ import { ownerKind, worldScope, type Thing } from './things.ts'
 import type { SweepMode } from '../../../src/model/settings/sweep.ts'
 import type { Universe } from './universe.ts'
 import type { Watch } from './watch.ts'
+import type { Mutant } from './crew.ts'
+import { findingsForReview } from '../../../src/engine/admin/health/review-queue.ts'
+import { sweepsAs } from '../../support/sweep-settings.ts'
 
 /** Enough for three more sweeps after their backoff has grown to hours. */
 const mostLeaps = 6000
@@ -77,25 +80,31 @@ const settle = async (world: World): Promise<boolean> => {
   return false
 }
 
-/** Whether the resource has a holder, an open removal or a report to an operator. */
-const isAccountedFor = ({ database }: World, thing: Thing): boolean => {
+/** The engine's own review queue, as `status` reads it. */
+const readQueue = ({ database, settings, mutant }: World) => {
+  const context = { sweepSettings: sweepsAs(settings) }
+  return (mutant.reviewStore?.(database.store) ?? database.store).read((session) => findingsForReview(session, context, null))
+}
+
+/** Whether the resource is in use, is kept explicitly, or is in the review queue. */
+const isAccountedFor = ({ database, cloud }: World, queue: Awaited<ReturnType<typeof readQueue>>, thing: Thing): boolean => {
   const { immutableId, nativeId, location } = thing.resource
-  const any = (query: string, ...values: string[]): boolean => database.rows(query, ...values).length > 0
-  return (
-    any(
-      `select 1 from attempts a join instances i on i.id = a.instance_id and i.attempt_id = a.id join leases l on l.id = i.lease_id
-       where (a.immutable_id = ? or a.token = ?) and i.state = 'busy' and (l.state = 'active' or (l.state = 'released' and l.release_deletes = 0))`,
-      immutableId,
-      thing.token ?? '',
-    ) ||
-    any(`select 1 from findings where state = 'open' and target_id = ?`, `${providerName}/${location}/${nativeId}`) ||
-    any(`select 1 from findings where state = 'open' and evidence like ?`, `%"immutableId":"${immutableId}"%`) ||
-    any("select 1 from removals where ref = ? and held_by is not null and state <> 'gone'", thing.ref) ||
-    any(
-      `select 1 from findings where state = 'open' and code in ('contradiction', 'removal-needs-person') and evidence like ?`,
-      `%${thing.ref}%`,
-    )
+  const inUse = database.rows(
+    `select 1 from attempts a join instances i on i.id = a.instance_id and i.attempt_id = a.id join leases l on l.id = i.lease_id
+     where (a.immutable_id = ? or a.token = ?) and ((i.state = 'busy' and l.state = 'active') or (l.state = 'released' and l.release_deletes = 0))`,
+    immutableId,
+    thing.token ?? '',
   )
+  const group = cloud.things.filter((one) => one.token === thing.token && cloud.exists(one))
+  const isKeptByPerson = group.some((one) => one.locked || one.attachedTo.includes(rescuer))
+  const holds = database.rows("select 1 from removals where ref = ? and held_by like 'hold %' and state <> 'gone'", thing.ref)
+  const isQueued = queue.some(
+    ({ row }) =>
+      row.target_id === `${providerName}/${location}/${nativeId}` ||
+      row.evidence.includes(`"immutableId":"${immutableId}"`) ||
+      (['contradiction', 'removal-needs-person', 'kept', 'kept-overdue'].includes(row.code) && row.evidence.includes(thing.ref)),
+  )
+  return inUse.length + holds.length > 0 || isKeptByPerson || isQueued
 }
 
 /** Finds times before ?1 or after ?2 in all time columns. A deadline may be in the future, up to ?3. */
@@ -184,10 +193,11 @@ export const judgeEnd = async (world: World): Promise<void> => {
   const says = (invariant: string, what: string): void => void watch.violations.push({ invariant, what })
   const ledger = new Set(database.rows<{ ref: string }>('select ref from ledger').map((row) => row.ref))
   for (const ref of watch.refs) if (!ledger.has(ref)) says('I2', `ref ${ref} is not in the ledger any more`)
+  const queue = await readQueue(world)
   for (const thing of cloud.things) {
     if (thing.endedBy === 'engine' && thing.maker !== 'ours')
       says('I6', `${thing.resource.nativeId} of ${worldScope} was ended, and was never ours`)
-    if (thing.maker === 'ours' && thing.tags.installation !== rescuer && cloud.exists(thing) && !isAccountedFor(world, thing))
+    if (thing.maker === 'ours' && thing.tags.installation !== rescuer && cloud.exists(thing) && !isAccountedFor(world, queue, thing))
       says('leak', `${thing.resource.kind} ${thing.resource.nativeId} (${thing.resource.immutableId}) is there, and nobody knows`)
   }
   if (!settled) {
@@ -222,6 +232,7 @@ export interface World {
   watch: Watch
   people: People
   settings: { mode: SweepMode }
+  mutant: Mutant
   routine: boolean
   startedAt: number
   now: () => number

@@ -1,5 +1,6 @@
 /** Liveness of a routine world: once the faults stop, everything that has ended is deleted, and nothing waits for an operator. */
-import { needsManualReview, type FindingCode } from '../../../src/model/codes.ts'
+import type { FindingCode } from '../../../src/model/codes.ts'
+import { needsManualReview } from '../../../src/model/reports/disposition.ts'
 import type { LyingCloud } from './cloud.ts'
 import type { WorldDatabase } from './database.ts'
 import type { Thing } from './things.ts'

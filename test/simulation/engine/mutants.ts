@@ -171,7 +171,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I8',
     who: 'treats a pending plan as approved',
-    seed: 49,
+    seed: 55,
     mutant: {
       store: between(async (query, go) => {
         if (!/^select .* from "plans" where .*"state" = /.test(query.sql)) return go(query)
@@ -195,6 +195,15 @@ export const mutants: readonly Named[] = [
     mutant: rowsAs(/from "backends"/, (row) => ('config' in row ? { ...row, config: '{"onMissingMember":"stop"}' } : row)),
   },
   {
+    breaks: 'leak',
+    who: 'leaves the orphans with a guessed keep label out of the review queue',
+    seed: 1,
+    mutant: {
+      reviewStore: rowsAs(/from "findings"/, (row) => ({ ...row, evidence: row.evidence.replace('protected.keep', 'protected.hold') }))
+        .store,
+    },
+  },
+  {
     breaks: 'stale finding',
     who: 'keeps reporting a denied kind that it can list again',
     seed: 2,
@@ -207,7 +216,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'blind resolution',
     who: 'resolves the findings about orphans in every sweep',
-    seed: 5,
+    seed: 12,
     mutant: {
       store: between(async (query, go) => {
         const resolve = "update findings set state = 'resolved' where code = 'orphan' and last_seen_at < (select frozen_ms from clock)"

@@ -70,7 +70,7 @@ export const listed = (thing: Thing): ListedResource => ({
   reportOnly: null,
 })
 
-export const makeThings = (disks: Disks, now: () => number): Things => {
+export const makeThings = (disks: Disks, now: () => number, companyTags = {}): Things => {
   const all: Thing[] = []
   let serial = 0
   const exists = (thing: Thing): boolean => thing.existsAt <= now() && (thing.endsAt === null || thing.endsAt > now())
@@ -99,7 +99,7 @@ export const makeThings = (disks: Disks, now: () => number): Things => {
       token: request.attemptToken,
       ref: request.ref,
       tags: { ref: request.ref, installation: request.installation, attempt: request.attemptToken, mac: request.mac },
-      labels: request.labels,
+      labels: { ...request.labels, ...companyTags },
       name: request.name,
       cascades: disks === 'cascade',
       existsAt,

@@ -30,6 +30,9 @@ const momentMs = 20
 /** Short enough that locks are renewed before they expire, unless a process stalls. */
 const longestStepInCallMs = 9_000
 
+/** A policy puts one of these on every resource of an account. */
+const companyTags = [{ autoShutdown: 'false' }, { expiresAfter: '0000-00-00' }, { endDate: '2099-01-01' }]
+
 export interface Told {
   seed: number
   violations: Violation[]
@@ -85,6 +88,7 @@ export const playWorld = async (
     ...(grouped ? { disks: 'group' } : {}),
     rescues: grouped && !routine,
     repeatable: kind.chance(30),
+    ...(!routine && ending === 'accounted' && seed % 4 === 1 ? { companyTags: companyTags[seed % 3] } : {}),
     wipes: ending === 'forecast',
     ...(seed % (ending === 'forecast' ? 2 : 5) === 0 ? { backstop: seed % 3 === 0 ? 'fixed' : 'movable' } : {}),
   }
@@ -223,7 +227,7 @@ export const playWorld = async (
       if (nature.backstop) await wait(2_400_000, false)
       if (reviewed) await lookThrough()
       await calmDown()
-      const world = { database, universe, cloud, watch, people, settings, routine, startedAt: t0, now }
+      const world = { database, universe, cloud, watch, people, settings, mutant, routine, startedAt: t0, now }
       await judgeEnd(world)
       if (mode !== 'off' && watch.violations.length === 0) await judgeFindings(world)
     }

@@ -5,7 +5,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { auditLeases, closeRemoval, getRemoval } from '../../../src/engine/admin/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
-import { needsManualReview } from '../../../src/model/codes.ts'
+import { needsManualReview } from '../../../src/model/reports/disposition.ts'
 import { eventually } from '../../support/drain.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'

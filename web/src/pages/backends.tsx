@@ -1,7 +1,7 @@
 /** Backends, their sweeps, and what each sweep covered. */
 import type { JSX } from 'preact'
 import type { BackendView, SweepView } from '../../../src/model/wire/index.ts'
-import { untrackedTexts } from '../../../src/model/sweep/untracked.ts'
+import { untrackedTexts } from '../../../src/model/sweep/untracked-text.ts'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import { Freeze } from '../action.tsx'
 import { at, useData, withQuery } from '../api.ts'

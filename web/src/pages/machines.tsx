@@ -2,6 +2,7 @@
 import type { JSX } from 'preact'
 import { machineKinds } from '../../../src/model/cost.ts'
 import type { Costs, CostTotal, MachineSort, MachineView } from '../../../src/model/wire/index.ts'
+import { NotCounted } from '../alerts.tsx'
 import { viewerOwner, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
 import { Choice, filter, Mine, ProjectChoice, Search } from '../filters.tsx'
@@ -49,7 +50,7 @@ const change = ({ column, descending }: Order): void => filter({ sort: sorts[col
 export const Machines = (): JSX.Element => {
   const { search, kind, mine, project, sort = 'cost', order = 'desc', ...rest } = route.use().query
   const [owner, offset] = [mine ? viewerOwner() : rest['owner'], Number(rest['offset']) || 0]
-  const loaded = useData<{ machines: MachineView[]; total?: CostTotal; warnings?: string[] }>(
+  const loaded = useData<{ machines: MachineView[]; total?: CostTotal; untracked?: number; warnings?: string[] }>(
     withQuery('/machines', { search, kind, owner, project, sort, order, offset, limit: pageSize }),
   )
   const all = useData<{ costs: Costs }>('/costs').data?.costs.running
@@ -67,7 +68,7 @@ export const Machines = (): JSX.Element => {
       </Empty>
     ) : (
       <Empty command="leasehold warmup --ttl 1h">
-        No managed machines are running. Clones and untracked resources are under <a href="#/review">Review</a>.
+        No recorded machine is running. Clones are under <a href="#/review">Review</a>.
       </Empty>
     )
   return (
@@ -75,6 +76,7 @@ export const Machines = (): JSX.Element => {
       {loaded.data?.warnings?.map((text) => (
         <Notice tone="warn">{sentence(text)}</Notice>
       ))}
+      <NotCounted untracked={loaded.data?.untracked ?? 0} />
       <section class="card">
         <header class="filters">
           <Search name="search" label="Search machines" hint="Search by name, owner or cloud id" />

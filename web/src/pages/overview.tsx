@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { machineKinds } from '../../../src/model/cost.ts'
 import type { ActivityView, CostTotal, FindingView, MachineView, ReviewGroupView, StatusView } from '../../../src/model/wire/index.ts'
-import { Blocks, Warnings } from '../alerts.tsx'
+import { Blocks, NotCounted, Warnings } from '../alerts.tsx'
 import { useData, withQuery, type Query } from '../api.ts'
 import { Chart } from '../chart.tsx'
 import { Hourly, largest, ownerText, sumsText, totalText, unknownText } from '../cost.tsx'
@@ -129,7 +129,7 @@ const MostExpensive = (): JSX.Element => (
         <Table
           rows={machines}
           columns={{ Machine: MachineLink, Owner: ownerText, Cost: (machine) => <Hourly of={machine} /> }}
-          empty={<Empty>No machines are running.</Empty>}
+          empty={<Empty>No recorded machine is running.</Empty>}
         />
       )}
     </Load>
@@ -185,6 +185,7 @@ export const Overview = (): JSX.Element => {
           <>
             <Blocks {...now} />
             <Warnings {...now} />
+            <NotCounted {...now} />
             <div class="stack glance">
               <Tiles status={now} />
               <NeedsReview />

@@ -26,7 +26,11 @@ export const Orphans = ({ findings }: { findings: FindingView[] }): JSX.Element 
     rows={findings}
     columns={{
       Orphan: (finding) => <Subject finding={finding} />,
-      Why: ({ message }) => sentence(message),
+      Why: ({ message, disposition }) => (
+        <>
+          {disposition === 'review' && <Badge text="needs review" />} {sentence(message)}
+        </>
+      ),
       Cost: (finding) => <Hourly of={finding} />,
       Deletion: ({ forecast }) => <Deletion forecast={forecast} />,
     }}

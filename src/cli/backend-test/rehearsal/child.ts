@@ -18,6 +18,7 @@ export interface Orders {
   dataFolder: string
   providerPackages: Settings['providerPackages']
   sweeps: 'report' | 'delete'
+  policyLabels: readonly string[]
   fault: Fault
 }
 
@@ -36,6 +37,7 @@ export const serveAsChild = async ({ io }: Cli): Promise<void> => {
     LEASEHOLD_DATA: orders.folder,
     LEASEHOLD_PORT: '0',
     LEASEHOLD_LOCAL_BACKEND: 'off',
+    LEASEHOLD_SWEEPS: JSON.stringify({ policyLabels: orders.policyLabels }),
     LEASEHOLD_ORPHAN_CLEANUP_MODE: orders.sweeps,
     LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: String(quarantineSeconds),
   }

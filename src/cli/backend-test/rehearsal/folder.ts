@@ -6,6 +6,7 @@ import { makeFolder } from '../../../lib/make-folder.ts'
 import { closeShared } from '../../../lib/remote/shared-ssh.ts'
 import type { InstallationId } from '../../../model/ids.ts'
 import type { Settings } from '../../../model/settings/config.ts'
+import { parseSweeps } from '../../../model/settings/declared-sweeps.ts'
 import { tryFileLock } from '../../../store/claim-lock.ts'
 import { openClaims } from '../../../store/claims.ts'
 import { openStore } from '../../../store/open.ts'
@@ -51,7 +52,9 @@ export const openRehearsal = async (io: Io, settings: Settings, id: string): Pro
     installation: (await installationOf(store)).installation_id,
     async restart(sweeps, fault = { kind: 'none' }) {
       await rehearsal.coordinator?.stop('SIGTERM')
-      rehearsal.coordinator = await startCoordinator(io, { folder, dataFolder, providerPackages: settings.providerPackages, sweeps, fault })
+      const { policyLabels } = parseSweeps(settings.sweeps.value)
+      const { providerPackages } = settings
+      rehearsal.coordinator = await startCoordinator(io, { folder, dataFolder, providerPackages, sweeps, policyLabels, fault })
       return rehearsal.coordinator
     },
     async close(fate) {

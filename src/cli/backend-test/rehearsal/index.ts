@@ -1,4 +1,6 @@
 /** `backend test --full`: a temporary coordinator with its own database and installation rehearses the failures that cleanup exists for. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { briefDuration } from '../../../lib/duration.ts'
 import { hex, letterFirst } from '../../../lib/ids.ts'
 import { iso } from '../../../lib/iso-time.ts'
@@ -22,7 +24,7 @@ import { openRehearsal, type Rehearsal } from './folder.ts'
 import { awaitBackstop, crashDuringCreate, makeOrphan } from './machines.ts'
 import type { Stage, Step } from './stage.ts'
 import { deleteOrphan, reportOrphan, spareHeld } from './sweeps.ts'
-import { rehearsalIds } from './unfinished.ts'
+import { backendFile, rehearsalIds } from './unfinished.ts'
 
 /** The user may type it in another shell, so it names a data folder that is not the default. */
 const cleanupCommand = ({ options }: Invocation, { data }: Settings): string =>
@@ -74,6 +76,7 @@ const approve = async ({ cli, flags, options }: Invocation, settings: Settings, 
 }
 
 const runSteps = async (run: TestRun, settings: Settings, { provider, config }: LocalBackend, rehearsal: Rehearsal): Promise<void> => {
+  writeFileSync(join(rehearsal.folder, backendFile), run.options.name)
   const { client } = await rehearsal.restart('report')
   const request = { body: { name: run.options.name, provider, config }, deadlineMs: 180_000 }
   const { backend } = (await client.call<{ backend: BackendView }>('POST', '/v1/backends', request)).body

@@ -75,9 +75,13 @@ const resolveGroup = async (context: EngineContext, actor: Actor, key: string): 
   )
 }
 
-/** Lists show a group that is newer than a backup only by its resources, so this is the named one, or else the first. */
-const nameOf = ({ attempt, lease, target: { resourceKeys } }: Watched, nativeId: string | null): string => {
-  if (!isNewerThanBackup(attempt)) return lease?.id ?? attempt.instance_id
+/**
+ * Lists show a duplicate, or a group that is newer than a backup, only by its resources. Its name is then the named resource, or else the
+ * first.
+ */
+const nameOf = ({ attempt, instance, lease, standing, target: { resourceKeys } }: Watched, nativeId: string | null): string => {
+  const isDuplicate = standing === 'orphan' && instance?.attempt_id != null && instance.attempt_id !== attempt.id
+  if (!isDuplicate && !isNewerThanBackup(attempt)) return lease?.id ?? attempt.instance_id
   return resourceKeys.find((key) => nativeId === null || key.endsWith(`/${nativeId}`)) ?? resourceKeys[0] ?? attempt.instance_id
 }
 

@@ -1,7 +1,6 @@
 /** The problems that both `status` and `doctor` report: sweep modes, failing removals, open findings and open circuit breakers. */
 import { sql } from 'kysely'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
-import { findingCodes, needsManualReview, type FindingCode } from '../../../model/codes.ts'
 import { longFailingMs, stuckAfter } from '../../../model/removal/retry.ts'
 import { circuitOpenUntil } from '../../../model/sweep/index.ts'
 import type { CircuitView, SweepModeView, TroubleView } from '../../../model/wire/index.ts'
@@ -109,12 +108,6 @@ export const openFindingsByCode = async (session: Session, project: string | nul
     .execute()
   return Object.fromEntries(rows.map((row) => [row.code, Number(row.n)]))
 }
-
-/** The codes that need manual review, with their counts. */
-export const needingReview = (byCode: Readonly<Record<string, number>>): [FindingCode, number][] =>
-  (Object.keys(findingCodes) as FindingCode[]).flatMap((code) =>
-    needsManualReview.has(code) && (byCode[code] ?? 0) > 0 ? [[code, byCode[code] ?? 0] as [FindingCode, number]] : [],
-  )
 
 /** A token for one project sees the accounts of that project's backends. */
 export const visibleCircuits = async (session: Session, { project }: Actor, now: number): Promise<CircuitView[]> => {

@@ -4,7 +4,7 @@ import type { FindingCode } from '../../../model/codes.ts'
 import { fingerprintOf, stoppedOf } from '../../../model/removal/record.ts'
 import { isOverRemoval } from '../../../model/removal/state.ts'
 import { awaitsAcknowledgement } from '../../../model/removal/stopped.ts'
-import { reviewCodes, reviewCommand, waitsForOperator, type ReviewFacts } from '../../../model/reports/review.ts'
+import { reviewCommand, type ReviewFacts } from '../../../model/reports/review.ts'
 import type { ReviewQueueView } from '../../../model/wire/status.ts'
 import { readEvidence } from '../../../model/findings/evidence.ts'
 import { listFindings, type FindingRow } from '../../../store/findings.ts'
@@ -12,7 +12,7 @@ import { removalsByIds } from '../../../store/removals.ts'
 import { everywhere, listStops } from '../../../store/stops.ts'
 import type { Session } from '../../../store/store.ts'
 import type { EngineContext } from '../../context.ts'
-import { providerOfTarget } from '../../explain/verdicts.ts'
+import { dispositionOfRow } from '../../reports/disposition.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 
 const mostItems = 20
@@ -26,6 +26,7 @@ interface Waiting extends Omit<ReviewFacts, 'removal'> {
 
 const waitingOf = (context: EngineContext, row: FindingRow): Waiting[] => {
   const evidence = readEvidence(row)
+  if (dispositionOfRow(context, row, evidence) !== 'review') return []
   const waiting: Waiting = {
     row,
     id: row.id,
@@ -33,18 +34,16 @@ const waitingOf = (context: EngineContext, row: FindingRow): Waiting[] => {
     project: row.project,
     target: { id: row.target_id, name: row.target_name },
     reason: evidence.verdict?.reason ?? null,
-    mode: row.code === 'orphan' ? context.sweepSettings(providerOfTarget(row.target_id)).mode.value : 'off',
     plan: row.code === 'plan-waiting' ? (evidence.plan ?? null) : null,
-    restarts: evidence.restarts,
     removalId: evidence.removal ?? null,
     resources: evidence.targets?.length ?? 1,
   }
-  return waitsForOperator(waiting, evidence.untagged?.length ?? 0) ? [waiting] : []
+  return [waiting]
 }
 
 export const findingsForReview = async (session: Session, context: EngineContext, project: string | null): Promise<Waiting[]> => {
   const scopes = project === null ? {} : { scopes: await scopesOfProject(session, project) }
-  const filter = { project, ...scopes, state: 'open', codes: reviewCodes, dismissedAsResolved: true, limit: pageSize } as const
+  const filter = { project, ...scopes, state: 'open', dismissedAsResolved: true, limit: pageSize } as const
   const waiting: Waiting[] = []
   for (let after: FindingRow | null | undefined = null; after !== undefined;) {
     const rows: FindingRow[] = await listFindings(session, { ...filter, after })

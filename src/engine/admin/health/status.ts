@@ -2,6 +2,8 @@
 import { sql } from 'kysely'
 import { iso } from '../../../lib/iso-time.ts'
 import { errorText } from '../../../lib/redact.ts'
+import { findingCodes } from '../../../model/codes.ts'
+import { needsManualReview } from '../../../model/reports/disposition.ts'
 import type { StatusView } from '../../../model/wire/index.ts'
 import type { QueueTable } from '../../../store/due.ts'
 import { countRemovals } from '../../../store/removal-tally.ts'
@@ -12,12 +14,13 @@ import type { EngineContext } from '../../context.ts'
 import { readCaps } from '../../cost/caps.ts'
 import { readCosts } from '../../cost/index.ts'
 import { lockMs } from '../../pipeline/index.ts'
-import { needingReview, openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
+import { openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
 import { countWaiting, visibleBudgets } from './budgets.ts'
 import { visibleFreezes } from '../blocks/freezes.ts'
 import { readNotCounted, visibleStops } from '../blocks/installation.ts'
 import { failingBackends } from './failing-backends.ts'
 import { readReviewQueue } from './review-queue.ts'
+import { countUntracked } from './untracked.ts'
 
 const countByState = async (session: Session, table: QueueTable, project: string | null): Promise<Record<string, number>> => {
   const where = project === null ? sql`` : sql`where project = ${project}`
@@ -74,6 +77,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       freezes: await visibleFreezes(session, actor),
       stops: await visibleStops(session, actor),
       notCounted: await readNotCounted(session, context, actor),
+      untracked: await countUntracked(session, project),
       circuits: await visibleCircuits(session, actor, now),
       failingBackends: await failingBackends(session, context, project),
       budgets: await visibleBudgets(session, context, actor, now),
@@ -81,7 +85,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       sweeps: await sweepModes(session, context, actor),
       troubles: await troubledRemovals(session, project),
       findingsByCode,
-      forPerson: needingReview(findingsByCode).map(([code]) => code),
+      forPerson: Object.keys(findingCodes).filter((code) => needsManualReview.has(code) && code in findingsByCode),
       review: await readReviewQueue(session, context, project, now),
       running: costs.running,
       caps: await readCaps(session, project, now),

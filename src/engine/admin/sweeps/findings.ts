@@ -17,6 +17,7 @@ import { requireKnown, requireLabel } from '../../reports/validate-filters.ts'
 import { conditionsOf, marked } from '../../reports/marks.ts'
 import { findingFacts, nothingKnown } from './finding-facts.ts'
 import { scopesOfProject } from '../access/scopes.ts'
+import { dispositionOfRow } from '../../reports/disposition.ts'
 
 const quarantineView = (context: EngineContext, row: FindingRow): FindingView['quarantine'] => {
   const quarantine = row.code === 'orphan' ? quarantineOf(row) : null
@@ -47,6 +48,7 @@ const viewOf = (context: EngineContext, row: FindingRow, price: FindingView['pri
     row.reviewed_by === null
       ? null
       : { action: row.dismissed_at === null ? 'resolve' : 'dismiss', by: row.reviewed_by, reason: row.review_reason ?? '' },
+  ...(row.state === 'open' && row.dismissed_at === null ? { disposition: dispositionOfRow(context, row) } : {}),
 })
 
 const pricedAttempt = (row: FindingRow): string | null =>

@@ -61,6 +61,7 @@ export const reportView = (about: About, report: SweepReport, id: string | null,
   })),
   counts: report.counts,
   verdicts: report.verdicts,
+  ...(report.forReview ? { forReview: report.forReview } : {}),
   // Reports of older versions may lack a field.
   plan: report.plan && { ...report.plan, kind: report.plan.kind as 'begin', whatToDo: report.plan.whatToDo ?? null },
   orphans,

@@ -1,0 +1,81 @@
+/** The cloud machines and pods that this data folder has records of. No provider is called. */
+import { iso } from '../../lib/iso-time.ts'
+import { storedPrice, tablePrice } from '../../model/cost.ts'
+import { expiredAtOf } from '../../model/direct/auto-cleanup.ts'
+import { isReady } from '../../model/direct/claim-file.ts'
+import { isKeptOnRecord } from '../../model/direct/expiry.ts'
+import type { DirectMachineView } from '../../model/direct/machines.ts'
+import { surelyReached } from '../../model/direct/time.ts'
+import { keepsFiles } from '../../model/lease/stopped.ts'
+import { refusalOf } from '../../model/removal/record.ts'
+import { dispositionOf, type DirectMachine } from '../../model/reports/disposition.ts'
+import type { Price } from '../../model/wire/index.ts'
+import { placementOf } from '../../store/attempts.ts'
+import { savePrice } from '../../store/costs.ts'
+import { leaseFacts } from '../facts.ts'
+import { isClaimedElsewhere } from './auto-cleanup.ts'
+import { isBeingDeleted } from './due.ts'
+import { deletionBlock, loadRecord, unfinishedLeases, type LeaseRecord } from './record.ts'
+import { timeOf, type DirectRuntime } from './runtime.ts'
+
+/** Direct mode has no background task that prices machines, so the configured price is saved here for the lists and totals. */
+const priceOf = async ({ context }: DirectRuntime, { attempt, config }: LeaseRecord): Promise<Price | null> => {
+  const stored = storedPrice(attempt)
+  const price = stored ?? tablePrice(config, placementOf(attempt).choice)
+  if (stored === null && price !== null) await context.store.write((tx) => savePrice(tx, [attempt.id], price, null))
+  return attempt.machine_ended_at === null ? price : null
+}
+
+const mayHaveResults = ({ claims }: DirectRuntime, leaseID: string): boolean => {
+  try {
+    const { unsavedAt, detached } = claims.resultFacts(leaseID)
+    return unsavedAt.length > 0 || detached !== 'none'
+  } catch {
+    return true
+  }
+}
+
+const stateOf = ({ deletion, expiredAt, now }: DirectMachine): DirectMachineView['state'] => {
+  if (deletion === null) return now < expiredAt ? 'active' : 'expired'
+  return deletion.hasFailed ? 'deletion-failed' : 'deleting'
+}
+
+const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number): Promise<DirectMachineView> => {
+  const { lease, instance, removals } = record
+  const read = runtime.claims.read(lease.id)
+  const failed = removals.find((row) => row.state === 'gave-up' || (row.failed_at !== null && row.state !== 'verifying'))
+  const isOrdered = isBeingDeleted(record)
+  const orderedAt = Math.min(instance.changed_at, ...removals.map((row) => row.opened_at))
+  const isHeld = removals.some((row) => refusalOf(row) === 'protected') || (await deletionBlock(runtime, record)) !== null
+  const isKept = !isOrdered && isKeptOnRecord(leaseFacts(lease))
+  const facts: DirectMachine = {
+    isKept: isKept || isHeld,
+    expiredAt: read.kind === 'claim' && isReady(read.claim) ? expiredAtOf(read.claim, lease.expires_at) : lease.expires_at,
+    deletion: isOrdered ? { orderedAt, hasFailed: failed !== undefined } : null,
+    now,
+  }
+  const keptState = isKept ? 'kept' : 'held'
+  return {
+    leaseID: lease.id,
+    slug: lease.slug,
+    provider: lease.provider,
+    backend: lease.backend,
+    state: facts.isKept ? keptState : stateOf(facts),
+    disposition: dispositionOf({ kind: 'direct', ...facts }),
+    createdAt: iso(lease.created_at),
+    endsAt: iso(isOrdered ? orderedAt : facts.expiredAt),
+    price: await priceOf(runtime, record),
+    error: failed?.error ?? null,
+    hasResults: mayHaveResults(runtime, lease.id),
+    isClaimedElsewhere: isClaimedElsewhere(runtime, lease.id),
+  }
+}
+
+/** Newest first. */
+export const directMachines = async (runtime: DirectRuntime): Promise<DirectMachineView[]> => {
+  const now = surelyReached(await timeOf(runtime))
+  const views: DirectMachineView[] = []
+  for (const lease of await unfinishedLeases(runtime))
+    if (!keepsFiles(lease)) views.push(await viewOf(runtime, await loadRecord(runtime, lease.id), now))
+  return views
+}

@@ -1,0 +1,67 @@
+/** The cloud machines and pods of direct mode in `status`, and their items in its review queue. */
+import type { Disposition } from '../reports/disposition.ts'
+import type { Price, ReviewItemView, ReviewQueueView } from '../wire/index.ts'
+
+export interface DirectMachineView {
+  leaseID: string
+  slug: string
+  provider: string
+  backend: string
+  state: 'active' | 'kept' | 'held' | 'expired' | 'deleting' | 'deletion-failed'
+  disposition: Disposition
+  createdAt: string
+  /** When it expired or will expire, or else when its deletion was ordered. */
+  endsAt: string
+  /** Its backend's configured price. Null also once only its disks or keys remain. */
+  price: Price | null
+  /** The last error of its deletion. */
+  error: string | null
+  /** It has a detached command's output or unsaved results, which a deletion would lose. */
+  hasResults: boolean
+  /** `stop` needs `--reclaim` for it. */
+  isClaimedElsewhere: boolean
+}
+
+export const directLimitText = `boxes that were leased from another data folder or computer; "leasehold cleanup --dry-run" lists the accounts' boxes`
+
+const messageOf = (machine: DirectMachineView, directFlag: string): string => {
+  const { leaseID, slug, backend, state, error, hasResults, isClaimedElsewhere } = machine
+  const subject = `${slug} on backend ${backend}`
+  if (state !== 'expired')
+    return `The deletion of ${subject} ${state === 'deleting' ? 'is not verified' : 'failed'}, so it may be billed${error === null ? '' : `: ${error}`}`
+  const expired = `${subject} has expired, and its machine, disk or key may be billed.`
+  const retain = `leasehold stop ${leaseID} --retain${isClaimedElsewhere ? ' --reclaim' : ''}${directFlag}`
+  return hasResults
+    ? `${expired} It has results that were not collected: to copy them first, run "${retain}", then "leasehold cp".`
+    : expired
+}
+
+/**
+ * These items have no finding, so their `findingID` is the lease's id, which `explain` takes as well.
+ * @param directFlag ` --direct` if the commands would otherwise reach a coordinator
+ */
+export const withDirectItems = (
+  queue: ReviewQueueView,
+  machines: readonly DirectMachineView[],
+  { now, directFlag }: { now: number; directFlag: string },
+): ReviewQueueView => {
+  const waiting = machines.filter(({ disposition }) => disposition === 'review')
+  const added = waiting.map((machine): ReviewItemView => ({
+    findingID: machine.leaseID,
+    code: machine.state,
+    target: machine.leaseID,
+    message: messageOf(machine, directFlag),
+    resources: 1,
+    since: machine.endsAt,
+    ageSeconds: Math.max(0, Math.floor((now - Date.parse(machine.endsAt)) / 1000)),
+    // Without --provider, it would also delete the local boxes that still wait.
+    command: `leasehold cleanup --provider ${machine.provider}${directFlag}`,
+  }))
+  const items = [...queue.items, ...added].toSorted((a, b) => b.ageSeconds - a.ageSeconds)
+  return {
+    findings: queue.findings + added.length,
+    resources: queue.resources + added.length,
+    oldestAgeSeconds: items[0]?.ageSeconds ?? 0,
+    items: items.slice(0, 20),
+  }
+}

@@ -1,0 +1,206 @@
+/** Whatever survives is in use, scheduled, kept explicitly or in the review queue, and each item's advice ends it. */
+import { describe, expect, it } from 'vitest'
+import { createFleet } from '../../src/engine/admin/index.ts'
+import { readSweepSettings } from '../../src/cli/settings/sweep-config.ts'
+import { withAws } from '../support/aws/suite.ts'
+import { drain } from '../support/drain.ts'
+import { root } from '../support/engine.ts'
+import { firingAlerts } from '../support/promtool.ts'
+import { cliOn } from './cli.ts'
+import { aws, simulated } from './clouds.ts'
+import { holdLease, wrapProvider } from './support.ts'
+
+const setPolicy = (e, policyLabels) => {
+  const declared = { value: JSON.stringify({ mode: 'delete', grace: '1s', policyLabels }), origin: 'test' }
+  const settings = readSweepSettings({}, false, declared)
+  e.engine.context.sweepSettings = (provider) => settings.get(provider)
+}
+
+const orphan = async (e, change = async () => {}, input = {}) => {
+  const box = await e.box(input)
+  await change(box)
+  await e.abandon(box.lease)
+  return box
+}
+
+const open = async (change, input) => {
+  const e = await simulated()
+  const box = await orphan(e, change, input)
+  const report = await e.sweep(2)
+  return { e, box, report, cli: await cliOn(e) }
+}
+
+/** Follows the queue's command, and returns what it prints. */
+const explained = async (cli) => {
+  const [{ command }] = await cli.queue()
+  return (await cli.run(command.replace('leasehold ', ''))).out
+}
+const stepIn = (text, verb) => new RegExp(`leasehold (${verb} .*)$`, 'm').exec(text)[1]
+const inDays = (days) => new Date(Date.now() + days * 86_400_000).toISOString().slice(0, 10)
+
+describe('an orphan in delete mode', () => {
+  it.each([
+    ['a guessed keep label', (box) => box.labelMachine('autoShutdown', 'false')],
+    ['a guessed label on its disk', (box) => box.labelMember('Retention', '7')],
+    ['an unreadable expiry', (box) => box.labelMachine('expiresAfter', '0000-00-00')],
+    ['an expiry in 40 days', (box) => box.labelMachine('expiresAfter', inDays(40))],
+    ['an explicit label that Leasehold set', undefined, { labels: { DoNotDelete: 'true' } }],
+    ['the label of --keep', undefined, { keep: true }],
+  ])('with %s needs review everywhere, until the discard that explain names', async (_name, change, input) => {
+    const { e, cli } = await open(change, input)
+    expect(await cli.queue()).toMatchObject([{ code: 'protected' }])
+    expect((await cli.run('sweep --dry-run')).out).toMatch(/completed, 1 group needs review\n.*NEEDS REVIEW/s)
+    expect((await cli.run('doctor')).out).toContain('manual review needed for 1 protected')
+    expect(await cli.scrape()).toMatch(/^leasehold_review_resources 1$/m)
+    expect(await cli.run(`${stepIn(await explained(cli), 'discard')} --yes`)).toMatchObject({ status: 0 })
+    await e.sweep(3)
+    expect([e.leftovers(), await cli.queue()]).toEqual([[], []])
+  })
+
+  it.each([
+    ["a person's explicit label", (box) => box.labelMachine('DoNotDelete', 'true')],
+    ['a guessed label beside an explicit one', (box) => [box.labelMachine('Retention', '7'), box.labelMember('do-not-delete', '')]],
+    ['an expiry in 20 days', (box) => box.labelMachine('expiresAfter', inDays(20))],
+  ])('with %s stays, and needs no review', async (_name, change) => {
+    const { e, box, cli } = await open(change)
+    expect([e.exists(box.machine), await cli.queue()]).toEqual([true, []])
+    expect((await cli.run('sweep --dry-run')).out).not.toMatch(/needs? review/i)
+  })
+
+  it('leaves the queue under the hold that explain names', async () => {
+    const { e, box, cli } = await open((one) => one.labelMachine('autoShutdown', 'false'))
+    expect(await cli.run(stepIn(await explained(cli), 'hold add'))).toMatchObject({ status: 0 })
+    await e.sweep()
+    expect([e.exists(box.machine), await cli.queue()]).toEqual([true, []])
+  })
+
+  it('is not promised to a sweep while its expiry is unreadable', async () => {
+    const { cli } = await open((box) => box.labelMachine('expiresAfter', '0000-00-00'))
+    expect(JSON.parse((await cli.run('machines --json')).out)[0].endedBy).not.toContain('sweep')
+  })
+
+  it.each([
+    ['created_by', 'protected'],
+    ['leasehold_ref', 'orphan'],
+  ])('needs review once it has lost its label %s', async (key, code) => {
+    const e = await simulated()
+    const box = await orphan(e)
+    await e.sweep()
+    for (const id of e.leftovers()) e.cloud.addTags(id, { [key]: null })
+    await e.sweep(2)
+    expect(e.exists(box.machine)).toBe(true)
+    expect(await (await cliOn(e)).queue()).toContainEqual(expect.objectContaining({ code }))
+  })
+
+  it('needs review if a guessed label arrives just before its deletion', async () => {
+    const e = await simulated()
+    const box = await orphan(e)
+    await e.sweep()
+    const undo = wrapProvider(e, (real) => ({
+      inspect(...given) {
+        box.labelMachine('autoShutdown', 'false')
+        return real.inspect(...given)
+      },
+    }))
+    await e.sweep()
+    undo()
+    await e.sweep()
+    const cli = await cliOn(e)
+    expect([e.exists(box.machine), await cli.queue()]).toMatchObject([true, [{ code: 'protected' }]])
+    expect(await cli.run(`${stepIn(await explained(cli), 'discard')} --yes`)).toMatchObject({ status: 0 })
+    await e.sweep(3)
+    expect([e.leftovers(), await cli.queue()]).toEqual([[], []])
+  })
+})
+
+it("names a --keep lease's duplicate in its discard, and leaves the live box", async () => {
+  const e = await simulated({ visibilitySeconds: 0 })
+  const fault = { count: 1, lengthMs: null, page: null, location: null, kind: null }
+  e.cloud.addFault({ ...fault, operation: 'create', effect: 'error-after' })
+  e.cloud.addFault({ ...fault, operation: 'create', effect: 'lag', lengthMs: 600_000 })
+  const live = await e.box({ keep: true })
+  await e.sweep(3)
+  const cli = await cliOn(e)
+  const [{ target }] = await cli.queue()
+  const { out } = await cli.run(`${stepIn(await explained(cli), 'discard')} --yes`)
+  expect([out.includes(target), out.includes(live.lease.id)]).toEqual([true, false])
+  await e.sweep(3)
+  expect([e.exists(target.split('/')[2]), e.exists(live.machine), await cli.queue()]).toEqual([false, true, []])
+})
+
+it('queues a removal that has been failing for an hour, until it succeeds', async () => {
+  const e = await simulated()
+  const { lease } = await e.box()
+  const undo = wrapProvider(e, () => ({ remove: () => Promise.reject(new Error('internal error')) }))
+  await e.end(lease.id)
+  const cli = await cliOn(e)
+  await e.pass(30, 5)
+  expect(await cli.queue()).toEqual([])
+  await e.pass(35, 5)
+  expect(await cli.queue()).toMatchObject([{ code: 'removal-stuck', command: expect.stringContaining('explain') }])
+  undo()
+  await e.pass(20, 5)
+  expect(await cli.queue()).toEqual([])
+})
+
+describe('the machines of a lost database', () => {
+  const lost = async (tags) => {
+    const e = await simulated()
+    const now = String(Math.floor(Date.now() / 1000) - 3 * 86_400)
+    const labels = { leasehold: 'true', created_by: 'leasehold', created_at: now, ttl_secs: '60', expires_at: now, ...tags }
+    e.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'lost', tags: labels }])
+    await e.sweep()
+    return cliOn(e)
+  }
+
+  it('are named as not counted', async () => {
+    const cli = await lost({ keep: 'true' })
+    expect((await cli.run('status')).out).toMatch(/^not counted +1 untracked resource that the last sweep saw/m)
+    const { out, err } = await cli.run('machines')
+    expect(out + err).toContain('not listed: 1 untracked resource')
+    expect(out + err).not.toContain('no machines are running')
+  })
+
+  it.each([
+    [{ autoShutdown: 'false' }, 1],
+    [{ expiresAfter: '3000-01-01' }, 1],
+    [{ expires_at: 'never' }, 1],
+    [{ DoNotDelete: 'true', leasehold_requested: '1' }, 1],
+    [{ DoNotDelete: 'true' }, 0],
+    [{ keep: 'true' }, 0],
+    [{ expiresAfter: inDays(20) }, 0],
+  ])('with %j put %i in the queue', async (tags, count) => {
+    expect(await (await lost(tags)).queue()).toHaveLength(count)
+  })
+})
+
+it('needs no review in a healthy account, with a new hold and a pool', async () => {
+  const e = await simulated()
+  await createFleet(e.engine.context, root, { name: 'warm', backend: 'cloud', size: 1 })
+  const [held] = [await e.box(), await e.box()]
+  await holdLease(e, held.lease)
+  await e.end(held.lease.id)
+  await drain(e.engine)
+  await e.sweep(2)
+  expect((await (await cliOn(e)).run('status')).out).toMatch(/^needs review +nothing$/m)
+})
+
+withAws("a company's tag on AWS", () => {
+  it('fires an alert, and the setting that explain names deletes that orphan and the next, but not one with another value', async () => {
+    const e = await aws({ tags: { autoShutdown: 'false' } })
+    const [first, changed] = [await orphan(e), await orphan(e, (box) => box.labelMachine('autoShutdown', 'never'))]
+    await e.sweep(2)
+    const cli = await cliOn(e)
+    expect(firingAlerts(await cli.scrape())).not.toContain('LeaseholdReviewOverdue')
+    await e.pass(25 * 60, 25 * 60)
+    expect(firingAlerts(await cli.scrape())).toContain('LeaseholdReviewOverdue')
+
+    const { out } = await cli.run(`explain ${first.machine}`)
+    setPolicy(e, JSON.parse(`[${/add (".*") to the setting sweeps\.policyLabels/.exec(out)[1]}]`))
+    const next = await orphan(e)
+    await e.sweep(5)
+    const left = await e.leftovers()
+    expect([first, next, changed].map(({ machine }) => left.includes(machine))).toEqual([false, false, true])
+    expect(await cli.queue()).toMatchObject([{ message: expect.stringContaining('autoShutdown=never') }])
+  })
+})
