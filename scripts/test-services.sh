@@ -26,6 +26,8 @@ need pgbouncer command -v pgbouncer
 need shellcheck command -v shellcheck
 need procps command -v ps
 need util-linux command -v unshare
+need gcc command -v cc
+need libc6-dev test -f /usr/include/dlfcn.h
 need libfaketime sh -c 'ls /usr/lib/*/faketime/libfaketime.so.1'
 need docker.io sh -c 'command -v dockerd && command -v docker'
 need busybox-static dpkg -s busybox-static

@@ -2,7 +2,7 @@
  * The database interface. SQLite (one file) and PostgreSQL (several replicas) implement it with the same behaviour.
  *
  * A `write` body must do nothing but database work: it holds a transaction, which on SQLite blocks all other writers. A resolved `write` is
- * durable, and survives `kill -9` and a power failure.
+ * durable, and survives `kill -9` and a power failure. The one exception is bookkeeping in direct mode: see `WriteKind`.
  */
 import type { Kysely } from 'kysely'
 import type { NewEvent } from './event-rows.ts'
@@ -42,13 +42,19 @@ export interface News {
   subscribe(heard: (text: string) => void, restored: () => void): Promise<() => Promise<void>>
 }
 
+/**
+ * `bookkeeping`: no create, deletion or promise to a user depends on the write. Direct mode leaves it to the next flush, so a power failure
+ * can lose it, but only together with every later write. A coordinator flushes both kinds alike.
+ */
+export type WriteKind = 'record' | 'bookkeeping'
+
 export interface Store {
   readonly dialect: DialectName
   /** The time in ms that every statement uses: the server's clock (PostgreSQL), or a monotonic one (SQLite). */
   now(): Promise<number>
   read<T>(body: (session: Session) => Promise<T>): Promise<T>
   /** Commits when the body resolves, rolls back when it throws. Transactions of one tick share a commit. */
-  write<T>(body: (tx: Tx) => Promise<T>): Promise<T>
+  write<T>(body: (tx: Tx) => Promise<T>, kind?: WriteKind): Promise<T>
   /** The store flushes each commit itself, regardless of the connection's `synchronous` setting. */
   readonly flushesItself?: boolean
   /** Notifies other replicas; absent on SQLite. Polling covers any lost notification. */

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { makeBusybox, onSshd, openWorld } from '../library/world.ts'
 import { executable } from '../support/coordinator.ts'
+import { openFlushHook } from '../support/disk/flushes.ts'
 import { cleaningEnds } from '../support/leftovers.ts'
 import { startDocker } from '../support/services/docker.ts'
 import { installCommit, installedProgram } from './commands.ts'
@@ -36,6 +37,8 @@ interface Scenario {
   times: number
   /** The options of `run`. */
   options: (version: Version) => string
+  /** Added to the environment of each run. */
+  variables?: Record<string, string>
 }
 
 const shell = async (script: string, cwd: string, home: string, more = {}): Promise<string> => {
@@ -47,14 +50,17 @@ const shell = async (script: string, cwd: string, home: string, more = {}): Prom
 
 let edits = 0
 
-const timeEdit = async ({ folder, options }: Scenario, version: Version, more = {}): Promise<number> => {
+const timeEdit = async ({ folder, options, variables }: Scenario, version: Version, more = {}): Promise<number> => {
   edits += 1
   const edit = `edit ${edits}`
   writeFileSync(join(folder, 'edited'), edit)
   // Lets the Engine finish the previous run's work.
   await sleep(200)
   const start = performance.now()
-  const output = await shell(`${version.program} run ${options(version)} --sync -- cat edited`, folder, version.home, more)
+  const output = await shell(`${version.program} run ${options(version)} --sync -- cat edited`, folder, version.home, {
+    ...variables,
+    ...more,
+  })
   if (output !== edit) throw new Error(`${version.program} printed "${output}", not the latest edit`)
   return performance.now() - start
 }
@@ -89,7 +95,52 @@ const compare = async (scenario: Scenario, versions: Version[]): Promise<Row> =>
   return { bench: 'against', database: '-', what: scenario.what, target: '1.0, with no more memory', figures }
 }
 
-async function* onDocker(programs: string[], root: string): AsyncGenerator<Row> {
+const makeWorkTree = async (root: string, files: number): Promise<string> => {
+  const folder = join(root, `files-${files}`)
+  writeTree(folder, files - 1)
+  await shell('touch edited; git init -q; git add .; sync', folder, root)
+  return folder
+}
+
+const reusing = (files: number) => (): string => `--provider docker --reuse files-${files} --idle ${idle}`
+
+async function* bySize(versions: Version[], root: string): AsyncGenerator<Row> {
+  for (const { files, times } of [
+    { files: 300, times: 4 * rounds },
+    { files: 5000, times: 4 * rounds },
+    { files: 50_000, times: 2 * rounds },
+  ]) {
+    const folder = await makeWorkTree(root, files)
+    yield await compare({ what: `reused box, one edit, ${files} files`, folder, times, options: reusing(files) }, versions)
+  }
+  const fresh = { what: 'new box and its deletion, 300 files', folder: join(root, 'files-300'), times: 2 * rounds }
+  yield await compare({ ...fresh, options: () => '--provider docker' }, versions)
+}
+
+/** A flush takes next to no time on a test machine, and 5 to 19 ms on a Mac. */
+async function* onSlowDisk(versions: Version[], root: string): AsyncGenerator<Row> {
+  const hook = await openFlushHook(root)
+  try {
+    const what = 'reused box, one edit, 300 files, each flush 10 ms slower'
+    const scenario = { what, folder: await makeWorkTree(root, 300), times: 4 * rounds, options: reusing(300) }
+    const { figures, ...row } = await compare({ ...scenario, variables: hook.slowed(10) }, versions)
+    const countFlushes = async (version: Version): Promise<number> => {
+      let count = 0
+      hook.onFlush = () => {
+        count += 1
+      }
+      await sleep(restMs)
+      await timeEdit(scenario, version, hook.observed)
+      return count
+    }
+    const counts = { flushes: await countFlushes(versions[0]), earlierFlushes: await countFlushes(versions[1]) }
+    yield { ...row, bench: 'flushes', target: '0.85, with at most 17 flushes', figures: { ...counts, ...figures } }
+  } finally {
+    hook.close()
+  }
+}
+
+async function* onDocker(programs: string[], root: string, measure: typeof bySize): AsyncGenerator<Row> {
   const engine = await startDocker('own', undefined, 'default-and-bridge')
   const versions = programs.map((program, at) => ({ program, home: join(root, `home-${at}`) }))
   try {
@@ -99,19 +150,7 @@ async function* onDocker(programs: string[], root: string): AsyncGenerator<Row> 
       const settings = `--set host=${engine.host} --set image=${image} --set pull=never`
       await shell(`${program} backend add boxes --provider docker --default ${settings}`, home, home)
     }
-    for (const { files, times } of [
-      { files: 300, times: 4 * rounds },
-      { files: 5000, times: 4 * rounds },
-      { files: 50_000, times: 2 * rounds },
-    ]) {
-      const folder = join(root, `files-${files}`)
-      writeTree(folder, files - 1)
-      await shell('touch edited; git init -q; git add .; sync', folder, root)
-      const options = (): string => `--provider docker --reuse files-${files} --idle ${idle}`
-      yield await compare({ what: `reused box, one edit, ${files} files`, folder, times, options }, versions)
-    }
-    const fresh = { what: 'new box and its deletion, 300 files', folder: join(root, 'files-300'), times: 2 * rounds }
-    yield await compare({ ...fresh, options: () => '--provider docker' }, versions)
+    yield* measure(versions, root)
   } finally {
     for (const { home } of versions) await cleaningEnds(home)
     await engine.stop()
@@ -134,15 +173,23 @@ const overSsh = async (programs: string[], root: string): Promise<Row> => {
   }
 }
 
-export async function* against(database: BenchDatabase): AsyncGenerator<Row> {
-  if (database.name !== 'sqlite') return
-  const earlier = process.env['LEASEHOLD_BENCH_AGAINST'] ?? '62bdab5b'
-  const programs = [installedProgram(), isAbsolute(earlier) ? earlier : installCommit(earlier)]
-  const root = mkdtempSync(join(tmpdir(), 'lh-against-'))
-  try {
-    yield await overSsh(programs, root)
-    yield* onDocker(programs, root)
-  } finally {
-    rmSync(root, { recursive: true, force: true })
+/** @param commit the earlier version, unless the environment names another */
+const besideEarlier = (commit: string, measure: (programs: string[], root: string) => AsyncGenerator<Row>) =>
+  async function* (database: BenchDatabase): AsyncGenerator<Row> {
+    if (database.name !== 'sqlite') return
+    const earlier = process.env['LEASEHOLD_BENCH_AGAINST'] ?? commit
+    const programs = [installedProgram(), isAbsolute(earlier) ? earlier : installCommit(earlier)]
+    const root = mkdtempSync(join(tmpdir(), 'lh-against-'))
+    try {
+      yield* measure(programs, root)
+    } finally {
+      rmSync(root, { recursive: true, force: true })
+    }
   }
-}
+
+export const against = besideEarlier('62bdab5b', async function* (programs, root) {
+  yield await overSsh(programs, root)
+  yield* onDocker(programs, root, bySize)
+})
+
+export const flushes = besideEarlier('e83fad6c', (programs, root) => onDocker(programs, root, onSlowDisk))

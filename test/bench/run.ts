@@ -3,7 +3,7 @@
  * A speed is a ratio to something measured in the same run; the absolute numbers stand beside it.
  */
 import { parseArgs } from 'node:util'
-import { against } from './against.ts'
+import { against, flushes } from './against.ts'
 import { applications } from './applications.ts'
 import { awsExpiry, awsSweep } from './aws.ts'
 import { azureSweep } from './azure.ts'
@@ -36,6 +36,7 @@ type Bench = (database: BenchDatabase, open: () => Promise<BenchDatabase>) => Pr
 const benches: Record<string, Bench> = {
   run: editLoop,
   against,
+  flushes,
   commands,
   sync,
   tunnel,

@@ -87,17 +87,20 @@ describe('a file whose log is flushed off the event loop', () => {
         .catch(reject)
     })
 
-  /** Every flush after the first, which is the schema's, waits until the test releases it. */
-  const opened = async (): Promise<{
+  /** Every flush after the store has opened waits until the test releases it. */
+  const opened = async (
+    policy?,
+  ): Promise<{
     store: Store
+    target: string
     flushes: { seen: () => Promise<Set<string>>; end: (error?: Error) => Promise<void> }[]
   }> => {
     const database = sqliteDatabase()
     undo.push(() => database.drop())
     const flushes: Awaited<ReturnType<typeof opened>>['flushes'] = []
-    let first = true
+    let isOpen = false
     const sync: Sync = async (log) => {
-      if (first) return void (first = false)
+      if (!isOpen) return
       const { promise, resolve, reject } = Promise.withResolvers<void>()
       flushes.push({
         seen: () => names(store),
@@ -105,10 +108,51 @@ describe('a file whose log is flushed off the event loop', () => {
       })
       return promise
     }
-    const store = await openSqliteStore(database.target, undefined, sync)
+    const store = await openSqliteStore(database.target, undefined, sync, policy)
+    isOpen = true
     undo.push(() => store.close())
-    return { store, flushes }
+    return { store, target: database.target, flushes }
   }
+  const changeNothing = (store: Store) => store.write((tx) => tx.db.deleteFrom('projects').where('name', '=', 'absent').execute())
+  const addNote = (store: Store) =>
+    store.write((tx) => tx.db.insertInto('projects').values({ name: 'note', created_at: tx.now }).execute(), 'bookkeeping')
+
+  it('flushes bookkeeping and writes that change nothing for a coordinator, but not in direct mode', async () => {
+    const [coordinator, direct] = [await opened(), await opened('changed-records')]
+    for (const [at, write] of [addNote, changeNothing].entries()) {
+      await write(direct.store)
+      const writing = write(coordinator.store)
+      await until(() => coordinator.flushes.length > at, 'it is flushed')
+      await coordinator.flushes[at].end()
+      await writing
+    }
+    expect([direct.flushes, await names(direct.store)]).toEqual([[], new Set(['note'])])
+  })
+
+  it('in direct mode, flushes a write that changes nothing if another process has committed before it', async () => {
+    const { store, target, flushes } = await opened('changed-records')
+    const other = await openSqliteStore(target)
+    await add(other, 'theirs')
+    await other.close()
+    const writing = changeNothing(store)
+    await until(() => flushes.length === 1, 'it is flushed')
+    await flushes[0].end()
+    await writing
+    await changeNothing(store)
+    expect(flushes).toHaveLength(1)
+  })
+
+  it('in direct mode, lets a write that changes nothing wait for an earlier flush, and fail with it', async () => {
+    const { store, flushes } = await opened('changed-records')
+    const first = add(store, 'one')
+    await until(() => flushes.length === 1, 'it is flushed')
+    const started = Promise.withResolvers<void>()
+    const results = Promise.allSettled([first, store.write(async () => started.resolve())])
+    await started.promise
+    await new Promise((resolve) => setImmediate(resolve))
+    await flushes[0].end(new Error('input/output error'))
+    expect((await results).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
+  })
 
   it('acknowledges a write only once it is on disk; writes that arrive during two flushes share the next', async () => {
     const { store, flushes } = await opened()

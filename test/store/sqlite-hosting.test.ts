@@ -34,6 +34,11 @@ it('writes again after a failed write, and waits for other processes', async () 
   expect(store.outages()).toBe(0)
 })
 
+it("makes checkpoints flush a Mac's drive cache", async () => {
+  const { run } = await open()
+  expect(await run('pragma checkpoint_fullfsync')).toEqual([{ checkpoint_fullfsync: 1 }])
+})
+
 it('fails every write of a shared commit with the cause when the disk is full', async () => {
   const { store, run } = await open()
   await run('pragma max_page_count = 1')

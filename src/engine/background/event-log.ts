@@ -4,7 +4,7 @@
  */
 import { isKeptForever } from '../../model/codes.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
-import type { News, Session, Store, Tx } from '../../store/store.ts'
+import type { News, Session, Store, Tx, WriteKind } from '../../store/store.ts'
 import type { Log } from '../context.ts'
 
 const levels = { info: 'info', warning: 'warn', error: 'error' } as const
@@ -46,13 +46,13 @@ class EventLoggingStore implements Store {
     return this.#store.read(body)
   }
 
-  async write<T>(body: (tx: Tx) => Promise<T>): Promise<T> {
+  async write<T>(body: (tx: Tx) => Promise<T>, kind?: WriteKind): Promise<T> {
     let written: NewEvent[] = []
     const value = await this.#store.write((tx) => {
       // The transaction may be retried from the start.
       written = []
       return body({ ...tx, feed: { stores: this.#stores, written: (events) => void written.push(...events) } })
-    })
+    }, kind)
     for (const event of written) logEvent(this.#log, event, this.#stores(event.code))
     return value
   }

@@ -41,7 +41,17 @@ import { dueFactsOf } from './due.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
 import { resume } from './run-steps.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
-import { findRecord, deletionBlock, isGone, leaseOfRef, recordedOf, unfinishedLeases, type LeaseRecord, loadRecord } from './record.ts'
+import {
+  findRecord,
+  deletionBlock,
+  isGone,
+  isNeverMade,
+  leaseOfRef,
+  recordedOf,
+  unfinishedLeases,
+  type LeaseRecord,
+  loadRecord,
+} from './record.ts'
 import { hasSavedLabel } from '../../model/keeping/explicit-label.ts'
 import { callProvider, unknownOutcome } from '../backends/call.ts'
 import { manualSteps } from '../remove/remaining.ts'
@@ -159,7 +169,7 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   if (read.kind === 'none' && (record === null || isGone(record))) return null
   if (!isUnchanged(run.claims.get(file.leaseID), read)) return verdictOf('claim_changed')
   const authority = authorityOf(file.leaseID, read, record && recordedOf(record))
-  const neverMade = read.kind === 'none' && record?.attempts.every((one) => one.called_at === null && one.native_id === null) === true
+  const neverMade = read.kind === 'none' && record !== null && isNeverMade(record)
   if (authority.kind === 'refused' && !neverMade) return { ...verdictOf(authority.reason), why: authority.why }
   if (record === null) return null
   const claim = authority.kind === 'claimed' ? authority.claim : null

@@ -1,7 +1,7 @@
 /** The database records of one direct lease, and the claim that must match them. */
 import { hasLeftAccount } from '../../model/account.ts'
 import { claimTime, directAddress, isDirectClaim, type Claim } from '../../model/direct/claim-file.ts'
-import { authorityOf, type Recorded } from '../../model/direct/claim.ts'
+import { authorityOf, neverClaimedText, type Recorded } from '../../model/direct/claim.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRef } from '../../model/ids.ts'
 import type { NameUse } from '../../model/lease/name.ts'
@@ -84,6 +84,9 @@ export const loadRecord = async (runtime: DirectRuntime, leaseID: string): Promi
 export const isGone = ({ instance, attempts, removals }: LeaseRecord): boolean =>
   instance.state === 'terminated' && removals.length === 0 && attempts.every((one) => one.outcome === 'absent')
 
+/** No attempt has reached the provider. */
+export const isNeverMade = ({ attempts }: LeaseRecord): boolean => attempts.every((one) => one.called_at === null && one.native_id === null)
+
 export const recordedOf = ({ lease, attempt }: LeaseRecord): Recorded => ({
   leaseID: lease.id,
   slug: lease.slug,
@@ -114,8 +117,10 @@ export const claimFor = (
 /** @throws LeaseholdError claim_refused unless the file and the database agree */
 export const requireClaim = (file: LockedClaim, record: LeaseRecord): Claim => {
   const authority = authorityOf(file.leaseID, file.read(), recordedOf(record))
-  if (authority.kind === 'refused') throw new LeaseholdError('claim_refused', `${file.leaseID} was not changed: ${authority.why}`)
-  return authority.claim
+  if (authority.kind === 'claimed') return authority.claim
+  const wasInterrupted = authority.reason === 'unclaimed' && isNeverMade(record) && !isGone(record)
+  const why = wasInterrupted ? neverClaimedText(file.leaseID) : authority.why
+  throw new LeaseholdError('claim_refused', `${file.leaseID} was not changed: ${why}`)
 }
 
 /**

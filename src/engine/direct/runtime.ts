@@ -78,7 +78,7 @@ export const openRuntime = async ({ context, self }: Engine, { claims, user, rep
   await store.write(async (tx) => {
     await ensureDefaults(tx)
     await register(tx, self, Date.now() - tx.now)
-  })
+  }, 'bookkeeping')
   const locationCheck = createLocationCheck(store, installation.installation_id, log, false)
   await locationCheck.start()
   return {
@@ -94,7 +94,7 @@ export const openRuntime = async ({ context, self }: Engine, { claims, user, rep
     async close() {
       // All commands seal under one name, so none waits for another that has exited. The chain's fence keeps them apart.
       await sealAll(store, directAddress)
-      await store.write((tx) => markStopped(tx, [self.id]))
+      await store.write((tx) => markStopped(tx, [self.id]), 'bookkeeping')
       await locationCheck.stop()
     },
   }
@@ -109,7 +109,7 @@ const lockWaitMs = 90_000
  */
 export const withClaim = async <T>(runtime: DirectRuntime, leaseID: string, work: (file: LockedClaim) => Promise<T>): Promise<T> => {
   const locked = async (file: LockedClaim): Promise<T> => {
-    await runtime.context.store.write((tx) => catchUp(tx, Date.now()))
+    await runtime.context.store.write((tx) => catchUp(tx, Date.now()), 'bookkeeping')
     return work(file)
   }
   try {

@@ -21,4 +21,4 @@ export const recordRun = ({ store }: EngineContext, actor: Actor, key: string, {
     const about = { project: lease.project, targets: [leaseTarget(lease)], actor: actor.name }
     const names = { program, job: job ?? null }
     await appendEvents(tx, [ended ? event(tx, 'run.ended', { ...names, ...ended }, about) : event(tx, 'run.detached', names, about)])
-  })
+  }, 'bookkeeping')

@@ -47,7 +47,7 @@ const userName = (): string => {
 const openDatabase = async (folder: string, origin: string) => {
   try {
     makeFolder(folder, 0o700)
-    return await openSqliteStore(join(folder, 'leasehold.db'))
+    return await openSqliteStore(join(folder, 'leasehold.db'), undefined, undefined, 'changed-records')
   } catch (error) {
     throw new ClientError(`failed to open the database in ${folder} (data folder from ${origin}): ${messageOf(error)}`, null, false)
   }

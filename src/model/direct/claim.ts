@@ -14,6 +14,10 @@ export type Authority =
 
 export const adoptAdvice = (leaseID: string): string => `run "leasehold admin claims adopt ${leaseID}" to review the evidence and adopt it`
 
+/** The advice is not `cleanup`, which would also delete other boxes. */
+export const neverClaimedText = (leaseID: string): string =>
+  `it has no claim, because its create was interrupted before a box existed. To end the lease, run "leasehold admin claims adopt ${leaseID} --yes", and then "leasehold stop ${leaseID}"`
+
 const disagreement = (claim: Claim, recorded: Recorded | null): string | null => {
   if (!isDirectClaim(claim)) return `its claim belongs to the coordinator at ${claim.coordinator}`
   if (recorded === null) return 'it has a claim but is not in the local database'

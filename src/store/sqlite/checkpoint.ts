@@ -12,6 +12,9 @@ const logBytes = logPages * 4096
 
 export const hasResetBug = (version: string): boolean => version.split('.').reduce((sum, part) => sum * 1000 + Number(part), 0) < 3_051_003
 
+/** On macOS, a plain fsync leaves the data in the drive's cache, and the log is discarded after a checkpoint. No effect elsewhere. */
+export const flushCheckpointsFully = (handle: DatabaseSync): void => handle.exec('pragma checkpoint_fullfsync = on')
+
 /** @returns a function to call after each commit */
 export const setUpCheckpoints = (writer: DatabaseSync, path: string, version: string): (() => void) => {
   if (!hasResetBug(version)) {
@@ -26,6 +29,7 @@ export const setUpCheckpoints = (writer: DatabaseSync, path: string, version: st
       if (statSync(`${path}-wal`).size <= logBytes) return
       // A connection cannot checkpoint inside its own transaction.
       other = new DatabaseSync(path)
+      flushCheckpointsFully(other)
       writer.exec('begin immediate')
       other.exec('pragma wal_checkpoint(passive)')
     } catch {

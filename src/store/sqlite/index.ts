@@ -1,19 +1,21 @@
-/** The embedded database: one file, WAL, every commit flushed to the disk. */
+/** The embedded database: one file with a write-ahead log, which is flushed before a write resolves. */
 import { chmodSync, closeSync, existsSync, openSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { rollBackIfOpen } from '../../lib/sqlite.ts'
 import { migrateWithin } from '../migrate.ts'
 import { kyselyOn } from '../connection.ts'
 import type { Migration } from '../migrations/migration.ts'
-import type { Db, Session, Store, Tx } from '../store.ts'
+import type { Db, Session, Store, Tx, WriteKind } from '../store.ts'
 import { isStorageError } from '../unavailable.ts'
-import { setUpCheckpoints } from './checkpoint.ts'
+import { flushCheckpointsFully, setUpCheckpoints } from './checkpoint.ts'
 import { SqliteClock } from './clock.ts'
 import { SqliteConnection } from './connection.ts'
+import { createFlushRule, type FlushPolicy, type FlushRule } from './flush-rule.ts'
 import { LogFlush, syncData, type Sync } from './flush.ts'
 
 interface Waiting {
   body: (tx: Tx) => Promise<unknown>
+  kind: WriteKind
   resolve: (value: never) => void
   reject: (error: unknown) => void
 }
@@ -32,6 +34,7 @@ class SqliteStore implements Store {
   /** The pending flushes of all groups, which can finish out of order. No file is closed until they have ended. */
   readonly #unflushed = new Set<Promise<void>>()
   #flush: LogFlush | null = null
+  readonly #flushRule: FlushRule
   /** Set by a failed flush. The data on disk is then unknown, even after a later flush succeeds. */
   #broken: Error | null = null
   #closed = false
@@ -40,10 +43,11 @@ class SqliteStore implements Store {
   #outages = 0
   readonly outages = (): number => this.#outages
 
-  constructor(path: string, writer: SqliteConnection) {
+  constructor(path: string, writer: SqliteConnection, policy: FlushPolicy) {
     this.description = `SQLite file ${path}`
     this.#path = path
     this.#writer = writer
+    this.#flushRule = createFlushRule(writer, policy)
     const { version } = writer.prepare('select sqlite_version() as version').get() as { version: string }
     this.#afterCommit = isFile(path) ? setUpCheckpoints(writer.handle, path, version) : () => {}
     this.#reader = new SqliteConnection(path, { readOnly: true })
@@ -64,7 +68,7 @@ class SqliteStore implements Store {
     // A database in memory has nothing to flush.
     if (!isFile(this.#path)) return
     this.#flush = new LogFlush(this.#path, sync)
-    await this.#flush.done()
+    if (this.#flushRule.flushesAtOpen) await this.#flush.done()
     this.#writer.handle.exec('pragma synchronous = normal')
   }
 
@@ -92,10 +96,10 @@ class SqliteStore implements Store {
     return new Promise((resolve) => setImmediate(resolve, value))
   }
 
-  write<T>(body: (tx: Tx) => Promise<T>): Promise<T> {
+  write<T>(body: (tx: Tx) => Promise<T>, kind: WriteKind = 'record'): Promise<T> {
     if (this.#closed) return Promise.reject(new Error('the store is closed'))
     if (this.#broken) return Promise.reject(this.#broken)
-    const waiting = new Promise<T>((resolve, reject) => this.#queue.push({ body, resolve, reject }))
+    const waiting = new Promise<T>((resolve, reject) => this.#queue.push({ body, kind, resolve, reject }))
     this.#schedule()
     return waiting
   }
@@ -113,6 +117,7 @@ class SqliteStore implements Store {
     const group = this.#queue
     this.#queue = []
     const settle: (() => void)[] = []
+    let needsFlush = true
     try {
       this.#writer.handle.exec('begin immediate')
       try {
@@ -122,7 +127,9 @@ class SqliteStore implements Store {
           now: this.#clock.advance(this.#writer),
           each: (text, rows) => this.#writer.each(text, rows),
         }
+        const decideFlush = this.#flushRule.begin(group.map(({ kind }) => kind))
         for (const waiting of group) settle.push(await this.#runOne(waiting, tx, group.length > 1))
+        needsFlush = decideFlush()
         this.#writer.handle.exec('commit')
       } catch (error) {
         rollBackIfOpen(this.#writer.handle)
@@ -137,14 +144,21 @@ class SqliteStore implements Store {
     this.#scheduled = false
     if (this.#queue.length > 0) this.#schedule()
     if (settle.length === 0) return
-    const flushed: Promise<void> = this.#settle(group, settle).finally(() => this.#unflushed.delete(flushed))
+    // A commit without a flush of its own may have read an earlier one whose flush is still under way.
+    const onDisk = needsFlush ? this.#flush?.done() : this.#earlierFlushes()
+    const flushed: Promise<void> = this.#settle(group, settle, onDisk).finally(() => this.#unflushed.delete(flushed))
     this.#unflushed.add(flushed)
   }
 
+  async #earlierFlushes(): Promise<void> {
+    await Promise.all(this.#unflushed)
+    if (this.#broken) throw this.#broken
+  }
+
   /** Resolves the group's writers once the commit is on disk. The next group runs meanwhile. */
-  async #settle(group: readonly Waiting[], settle: readonly (() => void)[]): Promise<void> {
+  async #settle(group: readonly Waiting[], settle: readonly (() => void)[], onDisk: Promise<void> | undefined): Promise<void> {
     try {
-      await this.#flush?.done()
+      await onDisk
     } catch (error) {
       this.#outages += 1
       this.#broken ??= new Error(`failed to flush writes to ${this.description}; fix the disk, then restart`, { cause: error })
@@ -209,6 +223,7 @@ const openWriter = async (path: string): Promise<SqliteConnection> => {
   try {
     await switchToWal(writer)
     writer.handle.exec('pragma synchronous = full; pragma foreign_keys = on')
+    flushCheckpointsFully(writer.handle)
     // With the default of 2 MB, many concurrent removals read the same index pages over and over.
     writer.handle.exec('pragma cache_size = -32768')
     return writer
@@ -224,12 +239,17 @@ const openWriter = async (path: string): Promise<SqliteConnection> => {
  * @param sync flushes the log
  * @throws DatabaseTooNewError if a newer version has migrated it incompatibly
  */
-export const openSqliteStore = async (path: string, migrations?: readonly Migration[], sync: Sync = syncData): Promise<Store> => {
+export const openSqliteStore = async (
+  path: string,
+  migrations?: readonly Migration[],
+  sync: Sync = syncData,
+  policy: FlushPolicy = 'every-commit',
+): Promise<Store> => {
   if (isFile(path)) {
     if (!existsSync(path)) closeSync(openSync(path, 'a', 0o600))
     chmodSync(path, 0o600)
   }
-  const store = new SqliteStore(path, await openWriter(path))
+  const store = new SqliteStore(path, await openWriter(path), policy)
   try {
     await store.migrate(sync, migrations)
   } catch (error) {
