@@ -120,6 +120,7 @@ export const logIn = async (context: BoxContext, lease: LeaseView, options: Conn
       throw failure(`no ${way} connection within ${formatDuration(connectTimeoutMs)} (${problem.why}). ${health.warning ?? problem.advice}`)
     if (tries === 0)
       reporter.info(lease.fleet === null || isPod ? `waiting for ${way} (${problem.why})` : 'waiting for the box to install the SSH key')
-    await sleep(Math.min(500 * (tries + 1), 3000), undefined, { signal }).catch(() => signal.throwIfAborted())
+    const pauseMs = problem.pauseMs ?? Math.min(500 * (tries + 1), 3000)
+    await sleep(pauseMs, undefined, { signal }).catch(() => signal.throwIfAborted())
   }
 }

@@ -35,9 +35,16 @@ export const socketName = (...identity: unknown[]): string =>
 const control = (socket: string, request: string): string[] => ['-F', '/dev/null', '-S', socket, '-O', request, 'box']
 
 /**
+ * What ssh logs when it cannot hand a session to the shared connection, which starts nothing before it has the request and all three
+ * descriptors. On macOS, a request that nearly fills the socket's buffer leaves no room for them.
+ */
+const notHandedOver = 'mux_client_request_session: (send fds failed|write packet)'
+
+/**
  * `$0`: a file for the messages of ssh, which are shown only if it fails. When sshd allows the shared connection no more sessions, ssh logs
  * in by itself, and sshd drops or delays some of many simultaneous logins. Such a login has read no input and started nothing, so it is
  * repeated: briefly in any case, and for longer while the shared connection's refusal shows that the box is alive.
+ * A session that never reached the shared connection is repeated on a connection of its own.
  * Descriptor 3 closes when this program is done with the session or is killed, which ends the whole process group.
  */
 const sessionScript = `{ read -r _ <&3; rm -f "$0"; kill -TERM 0; } > /dev/null 2>&1 &
@@ -47,7 +54,9 @@ for pause in 0 0 1 1 2 3 5 10 20 20 none; do
   ssh -E "$0" "$@"
   status=$?
   [ $status = 255 ] && [ $pause != none ] || break
-  if logged 'session request failed'; then
+  if logged '^${notHandedOver}'; then
+    set -- -oControlPath=none "$@"
+  elif logged 'session request failed'; then
     logged 'kex_exchange_identification|during banner exchange' || break
   else
     [ $pause -lt 5 ] && logged kex_exchange_identification || break
@@ -135,7 +144,8 @@ export const sshLogin = async (call: SshCall, signal: AbortSignal, idleSeconds =
   if (errors === null) return null
   // A shared connection discards a jump host's messages, and needs a file system that supports sockets.
   const hasNoSocket = /mux listener|unix_listener/.test(errors)
-  if (!hasNoSocket && !/^$|UNKNOWN port|kex_exchange_identification/.test(errors)) return errors
+  const mayWorkAlone = new RegExp(`^$|UNKNOWN port|kex_exchange_identification|${notHandedOver}`).test(errors)
+  if (!hasNoSocket && !mayWorkAlone) return errors
   const alone = await attempt(call, ['-oControlPath=none'], signal)
   if (alone === null && !hasNoSocket) await attempt(call, share, signal)
   return alone

@@ -22,6 +22,8 @@ export interface LoginProblem {
   why: string
   /** Waiting may help. */
   retry: boolean
+  /** How long to wait before the retry, in ms. Default: a short pause that grows. */
+  pauseMs?: number
   /** The next step, if waiting does not help. */
   advice?: string
   /** A new token may help. */

@@ -6,6 +6,9 @@ import type { SshTarget } from './client.ts'
 const local =
   /Bad owner or permissions|bad configuration option|config.* line \d+: |Can't open user config|Load key .*id_ed25519|exec: .*not found|no matching (cipher|MAC|key exchange)/i
 
+/** Since OpenSSH 9.8, each failed login adds a penalty of 5 s, and sshd blocks an address whose penalties have piled up to 15 s. */
+const refusedKeyPauseMs = 5000
+
 /** @param loggedIn whether a login to this box has succeeded before */
 export const loginProblem = (errors: string, { host, port, user, folder }: SshTarget, loggedIn: boolean): LoginProblem => {
   const lines = errors.split('\n').map((line) => line.trim())
@@ -29,6 +32,7 @@ export const loginProblem = (errors: string, { host, port, user, folder }: SshTa
       why: `${host} refused the lease's key for ${user}: ${denied}`,
       // The key is installed while the machine boots, or after a fleet has handed it out.
       retry: !loggedIn,
+      pauseMs: refusedKeyPauseMs,
       advice: 'Check that the image runs cloud-init and allows this user',
     }
   return {

@@ -12,9 +12,11 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
+import timers from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { replacedWarning } from '../../../src/box/transfer/report.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
@@ -205,6 +207,52 @@ describe.runIf(hasSshd)('run over SSH', () => {
     const { status, err } = await run(['run', '--', 'true'], configured(config()))
     expect([status, err, releases()]).toEqual([125, expect.stringContaining(why), 1])
     expect(err).not.toMatch(/sshCidrs|waiting/)
+  })
+
+  /** An ssh whose first session logs this and exits as after a fatal error. `calls` gets the control path that each session would use. */
+  const failingOnce = (message) => {
+    const script = `#!/bin/sh
+      [ "$1" != -E ] || echo "$*" | grep -o 'ControlPath=[a-z]*' | head -1 >> ${root}/calls
+      if [ "$1" = -E ] && mkdir ${root}/failed 2> /dev/null; then printf '%s\\r\\n' '${message}' > "$2"; exit 255; fi
+      exec ${execFileSync('which', ['ssh'], { encoding: 'utf8' }).trim()} "$@"`
+    writeFileSync(join(root, 'ssh'), script, { mode: 0o755 })
+    return { PATH: `${root}:${process.env.PATH}` }
+  }
+
+  const runAfter = async (message) => {
+    const { status } = await run(['run', '-q', '--', 'sh', '-c', 'echo once >> ~/starts'], failingOnce(message))
+    return { status, paths: readFileSync(join(root, 'calls'), 'utf8').match(/(?<==)\w+/g) }
+  }
+
+  it.each(['send fds failed', 'write packet: Broken pipe'])('repeats a session without the shared connection after "%s"', async (why) => {
+    expect(await runAfter(`mux_client_request_session: ${why}`)).toEqual({ status: 0, paths: ['control', 'none'] })
+    expect(readFileSync(join(ssh.home, 'starts'), 'utf8')).toBe('once\n')
+  })
+
+  it.each([
+    'mux_client_request_session: read from master failed: Broken pipe',
+    'Received disconnect from 127.0.0.1 port 22:2: mux_client_request_session: send fds failed',
+  ])('does not repeat a session that may have started, after "%s"', async (message) => {
+    expect(await runAfter(message)).toEqual({ status: 125, paths: expect.not.arrayContaining(['none']) })
+    expect(existsSync(join(ssh.home, 'starts'))).toBe(false)
+  })
+
+  it('waits 5 s after a refused key, so that sshd does not block this address', async () => {
+    writeFileSync(ssh.authorized, '')
+    const { setTimeout: sleep } = timers
+    const pauses = []
+    const spy = vi.spyOn(timers, 'setTimeout').mockImplementation((ms, ...rest) => {
+      if (ssh.connections !== 1) return sleep(ms, ...rest)
+      pauses.push(ms)
+      writeFileSync(ssh.authorized, holder.publicKey)
+      return sleep(0, ...rest)
+    })
+    syncBuiltinESMExports()
+    onTestFinished(() => {
+      spy.mockRestore()
+      syncBuiltinESMExports()
+    })
+    expect([(await run(['run', '-q', '--', 'true'])).status, pauses]).toEqual([0, [5000]])
   })
 
   it('finds the programs of the login profile, whatever else the profile does', async () => {
