@@ -104,6 +104,10 @@ describe('while tar reads', () => {
     })
   })
 
+  it('a warning without a line break does not hide the status', async () => {
+    expect(await during('printf "a warning" >&2')).toMatchObject({ files: ['logs/big'], missing: [] })
+  })
+
   it('any other error fails the download', async () => {
     await expect(during('echo more >> logs/big; echo "tar: ./logs/x: Cannot open: Permission denied" >&2')).rejects.toThrow(
       'Permission denied',

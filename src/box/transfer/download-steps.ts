@@ -71,11 +71,14 @@ export const findOnBox = async (
   return result
 }
 
-/** GNU tar would otherwise interpret backslashes in names, and Apple's would add `._NAME` files. Its status goes to stderr, because a pipe loses it. */
+/**
+ * GNU tar would otherwise interpret backslashes in names, and Apple's would add `._NAME` files. Its status goes to stderr, because a pipe
+ * loses it, and after a line break, because a warning may lack one.
+ */
 const packScript = `${compressionFunctions}
 format=$1 options=$2
 shift 2
-{ COPYFILE_DISABLE=1 TAR_OPTIONS=--no-unquote tar "$options" - "$@"; echo "_lh_status $?" >&2; } | (pack)`
+{ COPYFILE_DISABLE=1 TAR_OPTIONS=--no-unquote tar "$options" - "$@"; printf '\\n_lh_status %s\\n' $? >&2; } | (pack)`
 
 /** What tar says of a folder in which a process is still at work. */
 const notices: [RegExp, string][] = [
