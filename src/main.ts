@@ -1,6 +1,9 @@
 #!/usr/bin/env node
 /** The entry of the command line and, by `serve`, of the coordinator. */
 import { runCli } from './cli/main.ts'
+import { ignoresHangUp } from './cli/support/interrupts.ts'
+
+if (ignoresHangUp) process.on('SIGHUP', () => {})
 
 /** Node.js exits when nothing is left to wait for. A command that has not finished by then must not look successful. */
 const failUnfinished = (): void => {

@@ -124,7 +124,9 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   } catch (error) {
     // The error advises a new run, whose sync would replace the edits of an unfinished --sync-back.
     if (options.sync && error instanceof ApiError && error.code === 'lease_expired') await reportEarlierEdits(holder)
-    return error instanceof Interrupted ? signalStatus(error.signal) : ownFailure(error)
+    if (!(error instanceof Interrupted)) return ownFailure(error)
+    cli.say(interruptedText(error.signal))
+    return signalStatus(error.signal)
   } finally {
     interrupts.close()
   }
@@ -219,7 +221,18 @@ const prepareOptions = (options: RunOptions): Prepare => ({
   failedSetup: options.purpose === 'inspect' ? 'warn' : 'fail',
 })
 
-const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prepare): Promise<RunResult | Refused> => {
+const interruptedText = (signal: NodeJS.Signals): string => `the run was interrupted by ${signal}`
+
+/** A command that handles the signal chooses its own status, so `--quiet` then adds nothing to its output. */
+const reportInterrupt = ({ cli, handle, interrupts }: Run, { endedBy, status }: RunResult): void => {
+  const signal = interrupts.first()
+  if (signal === null || endedBy !== 'interrupt' || status === 0) return
+  if (status === signalStatus(signal)) cli.say(interruptedText(signal))
+  else handle.holder.reporter.info(interruptedText(signal))
+}
+
+const runToEnd = async (context: Run, prepare: Prepare): Promise<RunResult | Refused> => {
+  const { cli, handle, options, interrupts } = context
   const { downloads: paths, downloadTo, timeout } = options
   const to = downloadTo ?? newDownloadFolder(cli.io.folder, handle.lease)
   const missing = options.downloadsAreOptional ? 'skip' : 'fail'
@@ -235,10 +248,13 @@ const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prep
   if (result.kind === 'refused') return result
   const { downloaded } = result
   if (result.endedBy === 'timeout') cli.say(`the command timed out after ${formatDuration(timeout ?? 0)}`)
+  reportInterrupt(context, result)
   if (downloaded.state === 'skipped')
     cli.say(`nothing was downloaded, because ${downloaded.why === 'box-gone' ? 'the box is gone' : 'the command may still be running'}`)
   if (downloaded.state === 'failed')
-    cli.say(`--download failed: ${downloaded.error instanceof Interrupted ? 'it was interrupted' : messageOf(downloaded.error)}`)
+    cli.say(
+      `--download failed: ${downloaded.error instanceof Interrupted ? `it was ${downloaded.error.message}` : messageOf(downloaded.error)}`,
+    )
   return result
 }
 

@@ -292,6 +292,7 @@ describe('signals to run', () => {
     await until(() => run.out().includes('ready'), 'the command runs')
     run.child.kill('SIGTERM')
     expect(await run.exit).toBe(143)
+    await expect.poll(run.err).toContain('the run was interrupted by SIGTERM')
     expect(releases()).toEqual([{}])
   })
 
@@ -368,6 +369,7 @@ describe('signals to run', () => {
     await until(() => coordinator.calls('GET', /^\/v1\/leases\/lh_/).length > 0, 'it is waited for')
     run.child.kill('SIGTERM')
     expect(await run.exit).toBe(143)
+    await expect.poll(run.err).toContain('the run was interrupted by SIGTERM')
     expect(coordinator.calls('POST', /cancel-create$/)).toHaveLength(1)
     expect(run.out()).toBe('')
     expect(claims()).toEqual([])

@@ -160,6 +160,17 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
       expect(second.stderr).toContain(`pid ${first.process.pid}`)
       expect(executable).toContain('bin/leasehold')
     })
+
+  if (!postgres)
+    it.each([
+      [['nohup'], 'SIGTERM'],
+      [[], 'SIGHUP'],
+    ])('under %j, a coordinator that gets SIGHUP and SIGTERM stops for %s', async (wrapper, signal) => {
+      const coordinator = await startCoordinator({ ...(await world()).options, wrapper })
+      coordinator.process.kill('SIGHUP')
+      await coordinator.stop()
+      await expect.poll(() => coordinator.log()).toContain(signal)
+    })
 }
 
 describe.runIf(tier !== 'release')('the coordinator on SQLite', () => {

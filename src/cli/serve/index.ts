@@ -25,11 +25,12 @@ import { openPrune, startPrune } from './prune.ts'
 import { openReceivers } from './receivers.ts'
 import { packageVersion } from '../../lib/package.ts'
 import { CliError, exitCodes, messageOf } from '../support/errors.ts'
+import { ignoresHangUp } from '../support/interrupts.ts'
 import type { ServeOptions } from '../settings/serve-options.ts'
 import { sweepsOff } from '../../model/settings/sweep.ts'
 
 const stopGraceMs = 10_000
-const stopSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const stopSignals: NodeJS.Signals[] = ignoresHangUp ? ['SIGINT', 'SIGTERM'] : ['SIGINT', 'SIGTERM', 'SIGHUP']
 const dayMs = 86_400_000
 
 /** One coordinator per SQLite folder: the kernel holds the lock, so it goes when its holder dies, however that dies. */

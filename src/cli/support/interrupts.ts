@@ -1,12 +1,20 @@
 import { constants } from 'node:os'
 import { passedSignals } from '../../lib/remote/transport.ts'
 
-/** The signals that the caller ignores, as under `nohup`. Node resets them when it starts, so `bin/leasehold` passes their mask. */
+/** The signals that the caller ignores, as under `nohup`. Node resets them when it starts, so `bin/leasehold` passes their mask or names. */
 const takeIgnored = (): NodeJS.Signals[] => {
   const mask = Number.parseInt(process.env['_lh_ignored']?.slice(-8) ?? '0', 16)
+  const names = process.env['_lh_ignored_names']?.split('\n') ?? []
   delete process.env['_lh_ignored']
-  return [...passedSignals, 'SIGPIPE' as const].filter((signal) => (mask >>> (constants.signals[signal] - 1)) & 1)
+  delete process.env['_lh_ignored_names']
+  const isIgnored = (signal: NodeJS.Signals): boolean => names.includes(signal) || ((mask >>> (constants.signals[signal] - 1)) & 1) === 1
+  return [...passedSignals, 'SIGPIPE' as const].filter(isIgnored)
 }
+
+const ignored = takeIgnored()
+
+/** True under `nohup`. Every command must then outlive its terminal. */
+export const ignoresHangUp = ignored.includes('SIGHUP')
 
 /** The user, or whoever started this program, wants it to end. */
 export class Interrupted extends Error {
@@ -31,6 +39,8 @@ export interface Interrupts {
   abortOnNext(): AbortSignal
   /** How many came in all: the phase that a signal is handed to need not be the one that it was sent in. */
   total(): number
+  /** The first interrupt; null before there is one. */
+  first(): NodeJS.Signals | null
   close(): void
 }
 
@@ -53,11 +63,11 @@ export const inAMoment = (say: () => void): (() => void) => {
 
 /** While this is open, SIGINT, SIGQUIT, SIGTERM and SIGHUP don't end the program; they are handed to the phase that it is in. */
 export const catchInterrupts = (): Interrupts => {
-  const ignored = takeIgnored()
   let handler: (signal: NodeJS.Signals, count: number) => void = () => {}
   let other: ((signal: NodeJS.Signals) => void) | null = null
   let count = 0
   let total = 0
+  let first: NodeJS.Signals | null = null
   let last = Number.NEGATIVE_INFINITY
   const listeners = passedSignals.map((signal) => {
     const listener = (): void => {
@@ -67,6 +77,7 @@ export const catchInterrupts = (): Interrupts => {
       last = now
       count += 1
       total += 1
+      first ??= signal
       handler(signal, count)
     }
     process.on(signal, listener)
@@ -89,6 +100,7 @@ export const catchInterrupts = (): Interrupts => {
       return controller.signal
     },
     total: () => total,
+    first: () => first,
     close: () => {
       for (const [signal, listener] of listeners) process.off(signal, listener)
     },
