@@ -1,5 +1,6 @@
 /** The command line. A command's file is loaded only when it is called or its help is requested, so that `--help` is fast. */
 import { Command, CommanderError } from 'commander'
+import { windowsRefusal } from '../lib/host.ts'
 import { nearest } from '../lib/nearest.ts'
 import { hidden, visible } from './commands.ts'
 import { createCli, type Cli } from './support/cli.ts'
@@ -29,6 +30,9 @@ const build = (cli: Cli): Command => {
     .configureHelp({ helpWidth: 110, subcommandTerm: (one) => one.name(), commandUsage: (one) => `${pathOf(one)} ${one.usage()}` })
     .version(packageVersion(), '-V, --version', 'print the version')
     .helpCommand(false)
+    .hook('preAction', () => {
+      if (process.platform === 'win32') throw usageError(windowsRefusal)
+    })
   withConnection(program)
   mount(program, hidden, { hidden: true })
   for (const [heading, entries] of Object.entries(visible)) mount(program.commandsGroup(heading), entries)

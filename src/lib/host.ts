@@ -9,6 +9,8 @@ import { readFileSync, readlinkSync, readdirSync } from 'node:fs'
 
 export const isLinux = process.platform === 'linux'
 
+export const windowsRefusal = 'boxes need Linux or macOS; on Windows, run this program in WSL'
+
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code
 const isAbsence = (error: unknown): boolean => ['ENOENT', 'ESRCH', 'ENOTDIR'].includes(codeOf(error) ?? '')
 /** True for an error that says: it is there, and this user may not read it. */

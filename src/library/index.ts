@@ -6,6 +6,7 @@ import { acquireLease, attachLease, usability } from '../leasing/handle.ts'
 import { createHolder, type Holder } from '../leasing/holder.ts'
 import { noticeText } from '../leasing/notices.ts'
 import { openSharedSession } from '../leasing/shared-session.ts'
+import { windowsRefusal } from '../lib/host.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type * as api from './api.ts'
 import { boxOf, deleteBox, type Opening } from './box.ts'
@@ -28,7 +29,7 @@ const withHolder = async (options: api.AttachOptions, open: (holder: Holder, ope
   const { url, token, environment = process.env, onWarning, signal = new AbortController().signal } = options
   const variables = checkVariables(options.env)
   signal.throwIfAborted()
-  if (process.platform === 'win32') throw invalidInput('boxes need Linux or macOS; on Windows, run this program in WSL')
+  if (process.platform === 'win32') throw invalidInput(windowsRefusal)
   const warn = (text: string): void => onWarning?.(text)
   const io = {
     environment: { ...environment, ...(url && { LEASEHOLD_URL: url }), ...(token && { LEASEHOLD_TOKEN: token }) },

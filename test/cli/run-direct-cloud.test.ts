@@ -34,8 +34,20 @@ it('says what to use on macOS, where the default provider does not work', async 
   onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }))
   const run = world()
   expect(await run('run -- true')).toMatchObject({ status: 2, err: expect.stringContaining('Pass --provider with one of docker, aws') })
+  for (const line of ['backend test local', 'backend test local --full'])
+    expect(await run(line)).toMatchObject({ status: 2, err: expect.stringContaining('"leasehold backend test docker --full"') })
   await run('backend add sim --provider simulated --default')
   expect((await run('run -- true')).err).not.toContain('--provider')
+})
+
+it('points to WSL on Windows, where only the help works', async () => {
+  const { platform } = process
+  Object.defineProperty(process, 'platform', { value: 'win32' })
+  onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }))
+  const run = world()
+  for (const line of ['run -- true', 'backend list'])
+    expect(await run(line)).toMatchObject({ status: 2, err: expect.stringContaining('on Windows, run this program in WSL') })
+  expect((await run('run --help')).status).toBe(0)
 })
 
 withAws('aws', () => {

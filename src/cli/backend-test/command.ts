@@ -7,6 +7,7 @@ import { act, type Cli, type Flags } from '../support/cli.ts'
 import { confirmCost } from '../support/confirm.ts'
 import { usageError } from '../support/errors.ts'
 import { examples, positiveDuration, withConnection, withJson } from '../support/options.ts'
+import { requirePlatform } from './platform.ts'
 import { runTest, type TestOptions } from './run.ts'
 import { deleteBox, testBox } from './steps.ts'
 
@@ -24,6 +25,7 @@ const testOneBox = async (cli: Cli, flags: Flags, options: TestOptions): Promise
     )
   }
   const { provider, scope } = backend
+  if (session.direct) requirePlatform(backend.name, provider)
   if (isCloud(provider)) await confirmCost(cli, flags, `this test runs a machine in ${scope} for a few minutes, which costs money`)
   await runTest({ cli, flags, options }, { provider, mode: session.direct ? 'direct' : 'coordinator' }, async (run) => {
     const handle = await testBox(run, session, backend, ttlSeconds)

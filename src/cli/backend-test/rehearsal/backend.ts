@@ -1,7 +1,6 @@
 /** Finds a backend's settings on this computer. A coordinator's API masks them, so it cannot supply them. */
 import { join } from 'node:path'
 import { findCoordinator } from '../../../leasing/session.ts'
-import { isLinux } from '../../../lib/host.ts'
 import { errorText } from '../../../lib/redact.ts'
 import type { Settings } from '../../../model/settings/config.ts'
 import { parseBackends } from '../../../model/settings/declared.ts'
@@ -20,6 +19,12 @@ export interface LocalBackend {
   /** The folder of the installation that has the backend. */
   boxesFolder: string
 }
+
+/** The providers of the backends that `run` creates by itself and that need no account, by the backend's name. */
+const builtInProviders = new Map([
+  ['local', 'process'],
+  ['docker', 'docker'],
+])
 
 /** Prefers the backend that the plain test would use. @throws CliError if this computer has no settings for it */
 export const findLocalBackend = async (settings: Settings, name: string, isDirect: boolean): Promise<LocalBackend> => {
@@ -44,7 +49,8 @@ export const findLocalBackend = async (settings: Settings, name: string, isDirec
     const found = await source()
     if (found) return found
   }
-  if (name === 'local' && isLinux) return { provider: 'process', config: {}, scope: null, origin: 'the defaults', boxesFolder: data.value }
+  const provider = builtInProviders.get(name)
+  if (provider) return { provider, config: {}, scope: null, origin: 'the defaults', boxesFolder: data.value }
   throw usageError(
     `--full needs the settings of backend "${name}", and this computer has none. Check the name with "leasehold backend list". For a remote coordinator's backend, run the test on that coordinator's host. Or add the backend here with "leasehold backend add NAME --direct --provider PROVIDER"`,
   )

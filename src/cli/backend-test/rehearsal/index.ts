@@ -14,6 +14,7 @@ import type { BackendCheck, BackendView } from '../../../model/wire/index.ts'
 import { descriptorOf } from '../../../providers/registry.ts'
 import { confirmCost } from '../../support/confirm.ts'
 import { messageOf, usageError } from '../../support/errors.ts'
+import { requirePlatform } from '../platform.ts'
 import { notRun, recordResults, runTest, type Invocation, type Recorder, type TestRun } from '../run.ts'
 import { testBox } from '../steps.ts'
 import { classOfError } from '../wait.ts'
@@ -55,6 +56,7 @@ export const cleanUpOnly = async (invocation: Invocation): Promise<void> => {
 
 /** Refuses a backend that cannot be rehearsed, and asks about the cost. Creates nothing. */
 const approve = async ({ cli, flags, options }: Invocation, settings: Settings, backend: LocalBackend): Promise<void> => {
+  requirePlatform(options.name, backend.provider)
   const installation = letterFirst(8) as InstallationId
   const account = await openAccount(backend, { dataFolder: settings.data.value, boxesFolder: backend.boxesFolder, installation })
   const { provider, config, timing } = account
