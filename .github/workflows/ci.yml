@@ -42,3 +42,19 @@ jobs:
       - name: Release tier
         if: github.event_name == 'schedule'
         run: npm run test:release -- --shard=${{ matrix.shard }}
+
+  # The tests have only run on Linux, so a failure here does not fail the workflow.
+  macos:
+    runs-on: macos-latest
+    continue-on-error: true
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      # GitHub sets CI, which would select the merge tier.
+      - name: Quick tier
+        run: CI=false npm test

@@ -1,10 +1,12 @@
 /** `backend test --full` on a real Engine, whole and killed at each step, beside another installation's live box and orphan. */
+import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { executable } from '../support/coordinator.ts'
 import { addBackend } from '../support/guest/cloud.ts'
 import { dockerAt, readEngine } from '../support/services/docker-command.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 import { until } from '../support/until.ts'
+import { imitateMac } from '../system/mac.ts'
 import { checksWith, computerAt, expectPass, newRoot, printedCleanup, slow } from './world.ts'
 
 const startTest = async (context) => {
@@ -31,6 +33,13 @@ withOwnDocker('on Docker', () => {
     expect(checksWith('skipped', await test.ok(printedCleanup(test.said.err)))).toEqual(['earlier'])
     expectPass((await test.ended).out)
     expect(await everything()).toEqual(before)
+  })
+
+  it('passes on an imitated Mac, without a backend', slow, async (context) => {
+    const [{ host, image }, root] = [await dockerEngine(), newRoot(context)]
+    const mac = imitateMac(join(root, 'mac'), executable)
+    const computer = computerAt(root, { LEASEHOLD_DOCKER_HOST: host })
+    expectPass((await computer.start([mac, 'backend', 'test', 'docker', '--full', '--image', image]).ended).out)
   })
 
   describe('beside another installation', slow, () => {

@@ -13,6 +13,7 @@ import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 import { makeImage } from '../support/services/docker.ts'
 import { tier } from '../support/tiers.ts'
 import { patience, until } from '../support/until.ts'
+import { worksOnAMac } from './mac.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 const plainPath = (process.env.PATH ?? '').split(delimiter).filter((folder) => !folder.includes('node_modules'))
@@ -246,6 +247,8 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
     const script = 'LEASEHOLD_PROVIDER_PACKAGES="$PWD/probe.mjs" node_modules/.bin/leasehold list 2> /dev/null || true'
     expect(await sh(project(), script)).toBe(`true ${names}`)
   })
+
+  if (tier !== 'release') worksOnAMac(() => project('node_modules/.bin/leasehold'))
 
   it("does not shadow the user's Node.js", () => {
     expect(readdirSync(project('node_modules/.bin'))).not.toContain('node')

@@ -18,7 +18,7 @@ export const startProgram = (words, options) => {
   return { child, ended, printed: (text) => until(() => said.out.includes(text), `it prints ${text}`), said }
 }
 
-export const boxAt = (root, id, env) => {
+export const boxAt = (root, id, env, program = executable) => {
   const folder = join(root, 'repository')
   mkdirSync(folder)
   const git = (...words) => execFileSync('git', ['-c', 'user.name=t', '-c', 'user.email=t@example.test', ...words], { cwd: folder })
@@ -26,7 +26,7 @@ export const boxAt = (root, id, env) => {
   const options = { cwd: folder, env: cleanEnvironment({ HOME: root, ...env }) }
   const start = (words, more = {}) => startProgram(words, { ...options, ...more, env: { ...options.env, ...more.env } })
   const cli = (words, { input = '', ...more } = {}) => {
-    const { child, ended } = start([executable, ...words], more)
+    const { child, ended } = start([program, ...words], more)
     child.stdin.end(input)
     return ended
   }
@@ -46,7 +46,7 @@ export const boxAt = (root, id, env) => {
     /** The same commands without a start of Node.js, for set-up and for cases that need no process. */
     inProcess: commandsBy(cliInProcess),
     /** What to put before a command so that it runs in the box. */
-    prefix: [executable, 'run', '-q', '--id', id, '--'],
+    prefix: [program, 'run', '-q', '--id', id, '--'],
     write: (files) => {
       for (const [path, text] of Object.entries(files)) {
         mkdirSync(dirname(join(folder, path)), { recursive: true })
