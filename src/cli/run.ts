@@ -224,11 +224,11 @@ const prepareOptions = (options: RunOptions): Prepare => ({
 const interruptedText = (signal: NodeJS.Signals): string => `the run was interrupted by ${signal}`
 
 /** A command that handles the signal chooses its own status, so `--quiet` then adds nothing to its output. */
-const reportInterrupt = ({ cli, handle, interrupts }: Run, { endedBy, status }: RunResult): void => {
+const reportInterrupt = ({ cli, handle, interrupts }: Run, result: RunResult): void => {
   const signal = interrupts.first()
-  if (signal === null || endedBy !== 'interrupt' || status === 0) return
-  if (status === signalStatus(signal)) cli.say(interruptedText(signal))
-  else handle.holder.reporter.info(interruptedText(signal))
+  if (signal === null) return
+  if (result.status === signalStatus(signal) || isUnsaved(result)) cli.say(interruptedText(signal))
+  else if (result.status !== 0) handle.holder.reporter.info(interruptedText(signal))
 }
 
 const runToEnd = async (context: Run, prepare: Prepare): Promise<RunResult | Refused> => {
@@ -252,9 +252,7 @@ const runToEnd = async (context: Run, prepare: Prepare): Promise<RunResult | Ref
   if (downloaded.state === 'skipped')
     cli.say(`nothing was downloaded, because ${downloaded.why === 'box-gone' ? 'the box is gone' : 'the command may still be running'}`)
   if (downloaded.state === 'failed')
-    cli.say(
-      `--download failed: ${downloaded.error instanceof Interrupted ? `it was ${downloaded.error.message}` : messageOf(downloaded.error)}`,
-    )
+    cli.say(`--download failed: ${downloaded.error instanceof Interrupted ? 'it was interrupted' : messageOf(downloaded.error)}`)
   return result
 }
 
