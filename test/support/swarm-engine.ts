@@ -42,6 +42,8 @@ export interface FakeTask {
   node?: number
   /** Made of another template than the service has now. */
   old?: boolean
+  /** When it was created, in ms. */
+  createdMs?: number
 }
 
 type ListedTask = Record<string, unknown> & { ID: string; ServiceID: string; Status: { State: string } }
@@ -97,6 +99,10 @@ export class FakeSwarm {
     this.#index++
     Object.assign(found, { spec: found.previous, index: this.#index, update: { State: state, Message: 'rollback completed' } })
     delete found.previous
+  }
+  /** As Swarm does it where a task fails during an update. The next update resumes it. */
+  pause(service: string): void {
+    Object.assign(this.#find('service', service), { update: { State: 'paused', Message: 'update paused due to failure' } })
   }
   /** Changes an object without the controller. */
   change(kind: Kind, name: string, change: (spec: Stored['spec']) => void): void {
@@ -176,9 +182,10 @@ export class FakeSwarm {
         const mode = service.spec['Mode'] as { Replicated?: { Replicas?: number }; Global?: unknown } | undefined
         const replicas = mode?.Global === undefined ? (mode?.Replicated?.Replicas ?? 1) : this.nodes
         const given = this.tasks.get(service.spec.Name) ?? Array.from({ length: replicas }, (): FakeTask => ({}))
-        return given.map(({ state = 'running', desiredState = 'running', error, old, node }, index) => ({
+        return given.map(({ state = 'running', desiredState = 'running', error, old, node, createdMs }, index) => ({
           ID: `task${service.id}${index}${'r'.repeat(service.restarts ?? 0)}`,
           ServiceID: service.id,
+          ...(createdMs !== undefined && { CreatedAt: new Date(createdMs).toISOString() }),
           NodeID: `node${node ?? (index % this.nodes) + 1}`,
           ...(mode?.Global === undefined && { Slot: (index % Math.max(1, replicas)) + 1 }),
           Status: {

@@ -39,7 +39,7 @@ const releaseOnly = [
   'test/cli/boxes/{checkouts,parallel,process,tools}.test.ts',
   'test/cli/{gcp,hetzner,watch}.test.ts',
   'test/system/{daytona,notifications,runners}.test.ts',
-  'test/prune/apply/pairs.test.ts',
+  'test/prune/apply/{pairs,real-retry}.test.ts',
   'test/conformance/{aws,process}.test.ts',
   'test/dashboard/{daily,oidc}.test.ts',
   'test/house/{run,team,tour}.test.ts',

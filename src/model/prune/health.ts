@@ -64,6 +64,8 @@ export interface TaskSummary extends HealthResult {
   running: LiveTask[]
   /** Oldest first. */
   failures: LiveTask[]
+  /** The last failure of a replica that has neither run nor completed since. */
+  openFailure?: LiveTask | undefined
   /** The tasks that exited with status 0. */
   exits: LiveTask[]
   /** It is not a server, and the last run of every replica succeeded. */
@@ -95,7 +97,9 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[],
   const healthyPlaces = new Set([...running, ...done].map(placeOf))
   const places = isMap(mode['Global']) ? nodesOf(tasks, current, healthyPlaces) : countOf(mapOf(mode['Replicated'])['Replicas'], 1)
   const outdated = tasks.filter((one) => isUp(one) && !current.includes(one))
-  const summary = { running, failures, exits, completed: false, halted: false }
+  const lacking = current.filter((one) => !healthyPlaces.has(placeOf(one)))
+  const openFailure = lacking.findLast((one) => failed.has(one.state))
+  const summary = { running, failures, openFailure, exits, completed: false, halted: false }
   if (healthyPlaces.size >= places) {
     if (outdated.length > 0) return { ...summary, health: 'progressing', why: 'tasks of an earlier spec are still running' }
     // With `start-first`, a task outlives a change of placement or ports until its replacement finds a node.
@@ -103,14 +107,15 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[],
     if (unplaced !== undefined) return { ...summary, health: 'progressing', why: `a replacement task is waiting: ${unplaced.message}` }
     return { ...summary, ...healthy, completed: places > 0 && done.length >= places }
   }
-  const missing = `${healthyPlaces.size} of ${places} running`
+  const earlier = outdated.length === 0 ? '' : ` the new spec, and ${outdated.length} still running an earlier one`
+  const missing = `${healthyPlaces.size} of ${places} running${earlier}`
   const { State: update = '', Message: message } = service.UpdateStatus ?? {}
   const reached = new Set(current.map(placeOf))
   if (update.endsWith('paused') && reached.size < places && tasks.length > 0) {
-    const why = `${update === 'paused' ? 'update' : 'rollback'} paused: ${message}; ${missing}`
+    const cause = openFailure === undefined ? '' : `; last failure: ${openFailure.message}`
+    const why = `${update === 'paused' ? 'update' : 'rollback'} paused: ${message}; ${missing}${cause}`
     return { ...summary, health: 'degraded', why, halted: true }
   }
-  const lacking = current.filter((one) => !healthyPlaces.has(placeOf(one)))
   if (
     role === 'server' &&
     restart !== 'prompt' &&

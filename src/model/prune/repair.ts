@@ -1,9 +1,10 @@
 /** Services that are broken although their declaration has not changed, and that a new update can fix. */
-import type { Observed, Listing, LiveObject, LiveTask } from './diff/observed.ts'
+import { nameIn, type Observed, type Listing, type LiveObject, type LiveTask } from './diff/observed.ts'
 import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
 import { hasDeadReference } from './diff/service-write.ts'
-import { healthOf } from './health.ts'
+import { healthOf, summarizeTasks } from './health.ts'
 import { imageOf } from './image.ts'
+import { roleOf } from './role.ts'
 
 const reasons = {
   rollback: 'it is broken after a rollback, so a manual apply deploys the declared spec again',
@@ -11,7 +12,11 @@ const reasons = {
   pull: 'its image could not be pulled',
 } as const
 
-export type Repair = keyof typeof reasons
+export interface Repair {
+  cause: keyof typeof reasons
+  /** Set if Swarm paused the update to `image`, and a replica that it reached is still down. */
+  stalled?: { image: string; why: string }
+}
 /** By service name. */
 export type Repairs = ReadonlyMap<string, Repair>
 
@@ -19,6 +24,26 @@ const pullError = /no such image|pull access denied|failed to resolve reference/
 
 const failedToPull = (service: LiveObject, task: LiveTask): boolean =>
   task.state === 'rejected' && pullError.test(task.message) && imageOf({ TaskTemplate: task.spec }) === imageOf(service.Spec)
+
+/** Any write resumes a paused update, which stops the next old replica. That is safe only once the replicas that it reached run. */
+const pullRepair = (service: LiveObject, tasks: readonly LiveTask[]): Repair => {
+  const { openFailure } = summarizeTasks(service, tasks, roleOf(service.Spec))
+  if (service.UpdateStatus?.State !== 'paused' || openFailure === undefined) return { cause: 'pull' }
+  const force = `"docker service update --force --with-registry-auth ${nameIn(service.Spec)}"`
+  const why = [
+    `the update stays paused, because a replica still fails (${openFailure.message})`,
+    'fix that, and apply again once the replica runs',
+    `if Swarm no longer retries it (max_attempts) or its registry token has expired, run ${force} once the pull works`,
+  ].join('; ')
+  return { cause: 'pull', stalled: { image: imageOf(service.Spec), why } }
+}
+
+/**
+ * Whether a manual apply retries a failed pull. The image must resolve, because every update overwrites the spec that a rollback would
+ * restore, and a stalled update needs another digest.
+ * @param resolved the declared image with its current digest; null if the lookup failed
+ */
+export const retriesPull = ({ stalled }: Repair, resolved: string | null): boolean => resolved !== null && resolved !== stalled?.image
 
 /** @param swarm all objects of the Swarm, because a rolled-back spec may use some that the release no longer names */
 export const repairsOf = (plan: ReleasePlan, swarm: Observed, tasksOf: (serviceIds: string[]) => Listing<LiveTask>): Repairs => {
@@ -29,9 +54,11 @@ export const repairsOf = (plan: ReleasePlan, swarm: Observed, tasksOf: (serviceI
     if (service === undefined) continue
     const tasks = tasksOf([service.ID])
     const isDegraded = (): boolean => healthOf([name], swarm.services, tasks).health === 'degraded'
-    if (hasDeadReference(service, swarm)) repairs.set(name, action === 'rolled-back' ? 'rollback' : 'reference')
-    else if (action === 'rolled-back' && (service.UpdateStatus?.State === 'rollback_paused' || isDegraded())) repairs.set(name, 'rollback')
-    else if (tasks.ok && tasks.list.some((task) => failedToPull(service, task)) && isDegraded()) repairs.set(name, 'pull')
+    if (hasDeadReference(service, swarm)) repairs.set(name, { cause: action === 'rolled-back' ? 'rollback' : 'reference' })
+    else if (action === 'rolled-back' && (service.UpdateStatus?.State === 'rollback_paused' || isDegraded()))
+      repairs.set(name, { cause: 'rollback' })
+    else if (tasks.ok && tasks.list.some((task) => failedToPull(service, task)) && isDegraded())
+      repairs.set(name, pullRepair(service, tasks.list))
   }
   return repairs
 }
@@ -41,13 +68,17 @@ export const withRepairs = (plan: ReleasePlan, repairs: Repairs): ReleasePlan =>
   ...plan,
   entries: plan.entries.map((entry): PlanEntry => {
     const repair = entry.kind === 'service' ? repairs.get(entry.name) : undefined
-    return repair === undefined ? entry : { ...entry, action: 'update', why: reasons[repair], restarts: true }
+    return repair === undefined ? entry : { ...entry, action: 'update', why: reasons[repair.cause], restarts: true }
   }),
 })
 
 /** The plan as it is shown. Only the registry can tell whether a pull would now succeed, so such a service is only marked as restarting. */
 export const withShownRepairs = (plan: ReleasePlan, repairs: Repairs): ReleasePlan => {
-  const repaired = withRepairs(plan, repairs).entries
-  const isPull = ({ kind, name }: PlanEntry): boolean => kind === 'service' && repairs.get(name) === 'pull'
-  return { ...plan, entries: repaired.map((entry) => (isPull(entry) ? { ...entry, action: 'unchanged', why: null } : entry)) }
+  const entries = withRepairs(plan, repairs).entries.map((entry): PlanEntry => {
+    const repair = entry.kind === 'service' ? repairs.get(entry.name) : undefined
+    if (repair?.cause !== 'pull') return entry
+    const why = repair.stalled ? `unless its tag now resolves to another digest, ${repair.stalled.why}` : null
+    return { ...entry, action: 'unchanged', why }
+  })
+  return { ...plan, entries }
 }

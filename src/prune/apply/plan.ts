@@ -59,7 +59,7 @@ export const planFor = (observation: Observation, input: PlanInput): PlannedRele
     unclaimed: records?.revisions.length ? declaredButUnclaimed(records.stamp, isRecorded(situation) === 'whole') : false,
     notes: [
       ...(records?.doubts.map((doubt) => doubt.why) ?? []),
-      // Objects that could not be compared completely.
+      // Objects that could not be compared completely, and stalled updates.
       ...plan.entries.flatMap((one) => (one.action === 'unchanged' && one.why !== null ? [`${one.kind} ${one.name}: ${one.why}`] : [])),
     ],
   }

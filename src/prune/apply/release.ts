@@ -6,7 +6,7 @@ import { adopts, needsApproval } from '../../model/prune/adoption.ts'
 import { isWriting } from '../../model/prune/diff/plan.ts'
 import type { OldVolumes } from '../../model/prune/diff/volumes.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
-import { withRepairs, type Repairs } from '../../model/prune/repair.ts'
+import { retriesPull, withRepairs, type Repairs } from '../../model/prune/repair.ts'
 import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { checkWriters, type WriterScope } from '../loop/writers.ts'
@@ -55,15 +55,21 @@ export type ReleaseOutcome =
 
 const leaseLost = { kind: 'lost', why: 'the controller lease on the Swarm was lost' } as const
 
-/**
- * Only a manual apply overrides a rollback or retries a pull. A pull is retried only if the image now resolves, because every update
- * overwrites the spec that a rollback would restore.
- */
-const chooseRepairs = async ({ repairs }: Situation, { drift, objects }: ApplyInput, images: Images): Promise<Repairs> => {
-  const chosen = new Map([...repairs].filter(([, repair]) => drift === 'repair' || repair === 'reference'))
-  for (const { Name: name, TaskTemplate: task } of objects.services)
-    if (chosen.get(name) === 'pull' && (await images.pin(task.ContainerSpec.Image)) === null) chosen.delete(name)
-  return chosen
+/** Only a manual apply overrides a rollback or retries a pull. */
+const chooseRepairs = async (
+  situation: Situation,
+  { drift, objects }: ApplyInput,
+  images: Images,
+): Promise<{ repairs: Repairs; stalled: string[] }> => {
+  const repairs = new Map([...situation.repairs].filter(([, { cause }]) => drift === 'repair' || cause === 'reference'))
+  const stalled: string[] = []
+  for (const { Name: name, TaskTemplate: task } of objects.services) {
+    const repair = repairs.get(name)
+    if (repair?.cause !== 'pull' || retriesPull(repair, await images.pin(task.ContainerSpec.Image))) continue
+    repairs.delete(name)
+    if (repair.stalled) stalled.push(`service ${name}: ${repair.stalled.why}`)
+  }
+  return { repairs, stalled }
 }
 
 /** Must not run concurrently for one release on one Swarm. Checks `context.stands()` before every write. */
@@ -88,11 +94,12 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   if (input.approved === null && adopts(situation.diff)) return { kind: 'refused', why: [needsApproval] }
   const notes: string[] = []
   const images = createImages(context, input.logins, notes)
-  const repairs = await chooseRepairs(situation, input, images)
+  const { repairs, stalled } = await chooseRepairs(situation, input, images)
   const plan = withRepairs(situation.diff, repairs)
   const report: ReleaseNotes = {
     wrote: [],
     rolledBack: plan.entries.filter((one) => one.action === 'rolled-back').map((one) => one.name),
+    stalled,
     notes,
   }
   // Drift is left alone unless requested; then only the records are completed.

@@ -173,7 +173,7 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
       if (matches(seen)) return done(id, null, notes)
       if (wasRolledBack(seen) && update.wasPushed(seen)) return { kind: 'rolled-back', id, notes }
     }
-    const { spec, registryAuth } = await update.images.request(update.spec, { spec: seen.Spec, refresh: update.repair === 'pull' })
+    const { spec, registryAuth } = await update.images.request(update.spec, { spec: seen.Spec, refresh: update.repair?.cause === 'pull' })
     if (!context.ownsLease()) return { kind: 'lost' }
     const sent = update.repair === undefined ? (keepingTasks(seen.Spec, spec as JsonMap, update.networkName) as NamedSpec) : spec
     const outcome = await context.swarm.services.update(id, version ?? 0, withForceUpdate(sent, seen.Spec), {

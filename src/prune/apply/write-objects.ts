@@ -112,11 +112,13 @@ const idsOf = ({ observed }: Situation): Ids => {
   }
 }
 
-/** Details of an apply that are reported but are not failures. */
+/** Details of an apply that are reported but do not stop it. */
 export interface ReleaseNotes {
   wrote: Written[]
   /** Services that the Swarm rolled back from what is declared: reported, and not written again until their declaration changes. */
   rolledBack: string[]
+  /** For each paused update that a manual apply left alone, the cause and the next step. */
+  stalled: string[]
   /** Warnings from the Engine or a registry, and concurrent changes. */
   notes: string[]
 }

@@ -211,7 +211,7 @@ export const imagesToDeploy = (parts: readonly PlannedPart[]): string[] =>
 const actionOf = ({ planned, refusals }: PlannedPart): ReleasePlanView['action'] => {
   if (refusals.length > 0) return 'refused'
   if (planned.sync === 'unknown') return 'unknown'
-  const writes = planned.plan.entries.some((one) => ['create', 'update', 'adopt'].includes(one.action))
+  const writes = planned.plan.entries.some((one) => one.restarts || ['create', 'update', 'adopt'].includes(one.action))
   if (planned.sync === 'synced' && !writes) return 'unchanged'
   return planned.revision === null ? 'install' : 'upgrade'
 }

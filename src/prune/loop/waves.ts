@@ -68,6 +68,8 @@ interface Progress {
   wrote: boolean
   failures: { text: string; kind: ReleaseOutcome['kind'] }[]
   written: PlannedPart[]
+  /** These fail the apply, but only a barrier decides whether later waves start. */
+  stalled: string[]
 }
 
 const applyWave = async (context: RecordsContext, input: WavesInput, wave: readonly PlannedPart[], progress: Progress): Promise<void> => {
@@ -97,6 +99,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
         progress.wrote = true
         progress.written.push(part)
       }
+      progress.stalled.push(...outcome.stalled)
       const did =
         outcome.kind === 'deployed'
           ? `deployed as revision ${outcome.revision}`
@@ -113,7 +116,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
 
 export const applyWaves = async (context: RecordsContext, input: WavesInput): Promise<WavesOutcome> => {
   const { parts, policy, drift, time } = input
-  const progress: Progress = { summary: [], wrote: false, failures: [], written: [] }
+  const progress: Progress = { summary: [], wrote: false, failures: [], written: [], stalled: [] }
   const waves = [...Map.groupBy(parts, ({ entry }) => entry.wave)].toSorted(([a], [b]) => a - b).map(([, wave]) => wave)
   const startedMs = time.monotonic()
   let { history } = input
@@ -161,13 +164,14 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
     if (why === null) return { kind: 'hurried', summary: progress.summary }
     if (why !== undefined) error = why
   }
-  const { summary, failures, wrote } = progress
+  const { summary, failures, wrote, stalled } = progress
   if (failures.length > 0) {
-    const text = failures.map((one) => one.text).join('; ')
+    const text = [...failures.map((one) => one.text), ...stalled].join('; ')
     if (!wrote && failures.every((one) => one.kind === 'changed')) return { kind: 'changed' }
     if (!wrote && failures.every((one) => one.kind === 'refused')) return { kind: 'refused', why: text }
     return { kind: 'failed', summary, error: text }
   }
-  if (error !== null) return { kind: 'failed', summary, error }
+  const errors = error === null ? stalled : [...stalled, error]
+  if (errors.length > 0) return { kind: 'failed', summary, error: errors.join('; ') }
   return { kind: wrote ? 'applied' : 'unchanged', summary }
 }

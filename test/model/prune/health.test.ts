@@ -46,11 +46,13 @@ describe('the health of a release', () => {
   it('counts a running task that Swarm kept because only the placement changed', () => {
     const constrained = service(replicas(1), {}, { ...template, Placement: { Constraints: ['node.role==manager'] } })
     expect(of(constrained, task(1, 'running'))).toBe('healthy')
-    expect(of(constrained, task(1, 'running', old))).toBe('progressing: 0 of 1 running')
+    expect(of(constrained, task(1, 'running', old))).toBe('progressing: 0 of 1 running the new spec, and 1 still running an earlier one')
   })
 
   it('ignores tasks of an earlier template, which keep running until the update reaches them', () => {
-    expect(of(service(replicas(2)), task(1, 'running', old), task(2, 'running', old))).toBe('progressing: 0 of 2 running')
+    expect(of(service(replicas(2)), task(1, 'running', old), task(2, 'running', old))).toBe(
+      'progressing: 0 of 2 running the new spec, and 2 still running an earlier one',
+    )
     expect(of(service(replicas(1), updating), task(1, 'running'), task(1, 'running', old))).toMatch(/^progressing/)
   })
 

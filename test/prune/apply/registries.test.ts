@@ -9,7 +9,9 @@ import { loginsFrom } from '../../../src/lib/docker/logins.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
 import type { ApplyInput } from '../../../src/prune/apply/release.ts'
 import { scratchFolder } from '../../support/git.ts'
-import { imagesOn } from '../../support/prune-world.ts'
+import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
+import { imagesOn, releaseFile } from '../../support/prune-world.ts'
 import { applyTest, planTest, type Declared } from '../../support/swarm-apply.ts'
 import { EngineSaysNo, FakeSwarm } from '../../support/swarm-engine.ts'
 import { testContext } from '../../support/swarm-releases.ts'
@@ -201,6 +203,63 @@ describe('a tag', () => {
     expect([imagesOn(w.fake), w.sent().at(-1)]).toEqual([[`web_app corp.example/app:1@${first}`], ['update', corp]])
     w.fake.tasks.set('web_app', [{ state: 'failed', error: 'task: non-zero exit (1)' }])
     expect(await w.apply(declared, 'repair')).toMatchObject({ kind: 'unchanged' })
+  })
+})
+
+describe('an update that a failed pull has paused', () => {
+  const rejected = { state: 'rejected', desiredState: 'shutdown', error: 'No such image: corp.example/app:2' }
+  const old = { old: true }
+  const stalled = [mentions('web_app', rejected.error, '"docker service update --force --with-registry-auth web_app"')]
+  const stack = (tag: number, deploy: object, level = 'info'): Declared => ({
+    name: 'web',
+    compose: JSON.stringify({
+      services: { app: { image: `corp.example/app:${tag}`, deploy }, other: { image: 'other', environment: { level } } },
+    }),
+  })
+  const paused = async (deploy: object, tasks: object[]) => {
+    const w = await world()
+    w.fake.nodes = 3
+    for (const tag of [1, 2]) await w.apply(stack(tag, deploy))
+    w.fake.pause('web_app')
+    w.fake.tasks.set('web_app', tasks)
+    return { ...w, repair: (level?: string) => w.apply(stack(2, deploy, level), 'repair') }
+  }
+
+  it.each([
+    ['its first replica fails', { replicas: 3 }, [rejected, old, old]],
+    ['the retry has not failed yet', { replicas: 3 }, [rejected, old, old, { state: 'preparing' }]],
+    ['another node has updated', { mode: 'global' }, [{}, rejected, old]],
+  ])('is left alone while %s, and the other services are written', async (_, deploy, tasks) => {
+    const w = await paused(deploy, tasks)
+    expect(await w.repair()).toMatchObject({ kind: 'unchanged', wrote: [], stalled })
+    expect(await w.repair('debug')).toMatchObject({ kind: 'deployed', wrote: [{ name: 'web_other' }], stalled })
+  })
+
+  it.each([
+    ['the replica runs', (w) => w.fake.tasks.get('web_app').push({})],
+    ['the tag has another digest', (w) => Object.assign(w.registry, { digest: second })],
+  ])('is resumed once %s', async (_, fix) => {
+    const w = await paused({ replicas: 3 }, [rejected, old, old])
+    fix(w)
+    expect(await w.repair()).toMatchObject({ wrote: [{ name: 'web_app' }], stalled: [] })
+  })
+
+  it('fails a manual apply but no automated sync, and shows in the status and the plan', { timeout: 60_000 }, async () => {
+    const w = await pruneWorld({ apps: [] })
+    w.repo.commit({ 'shop.releases.yaml': releaseFile({ web: {} }), 'web.yml': stack(2, { replicas: 3 }).compose })
+    w.declare({ name: 'shop' })
+    await w.pass()
+    w.fake.pause('web_app')
+    w.fake.tasks.set('web_app', [rejected, old, old])
+    await w.pass()
+    const { service } = w.prune()
+    const healthReason = mentions('2 still running an earlier one', rejected.error)
+    expect(await service.application('shop')).toMatchObject({ error: null, releases: [{ healthReason }] })
+    const [{ plan }] = await service.plan('shop')
+    expect(plan).toMatchObject({ changes: true, text: stalled[0] })
+    await service.apply('shop', { actor: root, approve: plan.hash })
+    await w.settle()
+    expect((await service.application('shop')).ended).toMatchObject({ outcome: 'failed', text: stalled[0] })
   })
 })
 
