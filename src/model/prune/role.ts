@@ -12,6 +12,8 @@ const longestServerDelay = 10e9
 
 export const isAtZero = (spec: JsonMap): boolean => valueAt(spec, ['Mode', 'Replicated', 'Replicas']) === 0
 
+export const isScheduled = (spec: JsonMap): boolean => labelOf(spec, 'swarm.cronjob.enable') === 'true'
+
 /** What Swarm does after an exit with status 0. */
 export const restartOf = (spec: JsonMap): 'job' | 'never' | 'delayed' | 'prompt' => {
   if (['ReplicatedJob', 'GlobalJob'].some((mode) => isMap(valueAt(spec, ['Mode', mode])))) return 'job'
@@ -48,6 +50,6 @@ export const roleOf = (spec: JsonMap, signs: Partial<RoleSigns> = {}): Role => {
 
 /** Drops the changes by which a scheduler such as swarm-cronjob runs a service that is declared with no replicas. */
 export const withoutScheduledRuns = (declared: JsonMap, changes: Change[]): Change[] =>
-  isAtZero(declared) && (roleOf(declared) !== 'server' || labelOf(declared, 'swarm.cronjob.enable') === 'true')
+  isAtZero(declared) && (roleOf(declared) !== 'server' || isScheduled(declared))
     ? changes.filter(({ field }) => field !== 'Mode.Replicas' && field !== 'Labels.swarm.cronjob.scaledown')
     : changes

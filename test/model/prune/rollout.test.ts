@@ -19,6 +19,8 @@ interface Moment {
   /** A variable that was set by hand. */
   env?: string
   update?: string
+  /** How long ago the tasks were created. */
+  ageMs?: number
   revision?: string | null
   input?: Partial<RolloutInput>
 }
@@ -35,21 +37,24 @@ const watch = (restart: keyof typeof restarts = 'any', more: object = {}, contai
   let now = 0
   let version = 0
   let written = ''
-  return ({ tasks, declared = 'new', image = declared, replicas, env, update, revision = 'r2', input }: Moment, afterMs = graceMs) => {
+  return (
+    { tasks, declared = 'new', image = declared, replicas, env, update, ageMs, revision = 'r2', input }: Moment,
+    afterMs = graceMs,
+  ) => {
     now += afterMs
     if (written !== [image, replicas, env].join()) version++
     written = [image, replicas, env].join()
     const list = tasks
       .split(' ')
       .filter(Boolean)
-      .map((text, createdMs) => {
+      .map((text, index) => {
         const [id, state, own = image] = text.split(':')
         const desiredState = ['running', 'pending'].includes(state) ? 'running' : 'shutdown'
         return {
           id,
           state,
           desiredState,
-          createdMs,
+          createdMs: ageMs === undefined ? index : now - ageMs + index,
           serviceId: 's',
           nodeId: 'n',
           slot: 1,
@@ -283,6 +288,49 @@ describe.each(['none', 'on-failure', 'any', 'periodic'] as const)('status 0 unde
     expect(check({ ...running, input: dropping })).toBe('keeps volumes')
     check({ ...moment, input: dropping })
     expect(check({ ...moment, input: dropping })).toBe(state)
+  })
+})
+
+describe('an unlabelled service that exits with status 0', () => {
+  const later = 10 * graceMs
+  const steady = { ...running, ageMs: 2 * graceMs }
+  const stopped = { tasks: 'a:complete' }
+
+  it.each([
+    ['ran for two grace periods', 'on-failure', {}, steady, 'failed'],
+    ['ran for two grace periods', 'none', {}, steady, 'failed'],
+    ['ran for less', 'on-failure', {}, { ...steady, ageMs: 2 * graceMs - 1 }, 'worked'],
+    ['has an unknown age', 'on-failure', {}, running, 'worked'],
+    ['was never seen running', 'none', {}, { ...steady, ...stopped }, 'worked'],
+    ['completed before the first check', 'none', {}, { ...steady, tasks: 'o:complete:old a:running' }, 'worked'],
+    ['is a nightly backup', 'periodic', {}, steady, 'worked'],
+    ['has a schedule', 'none', { 'swarm.cronjob.enable': 'true' }, steady, 'worked'],
+  ])('and %s under restart %s', (_, restart, Labels, first, state) => {
+    const check = watch(restart, { Labels })
+    check(first, later)
+    expect([check(stopped), check(stopped)]).toEqual([state, state])
+  })
+
+  it('has worked if an earlier spec completed', () => {
+    const check = watch('none')
+    check({ declared: 'old', revision: 'r1', tasks: 'o:complete' })
+    check(steady, later)
+    expect(check(stopped)).toBe('worked')
+  })
+
+  it('is reported again after a restart', () => {
+    const check = watch('on-failure')
+    check(steady, later)
+    check(stopped)
+    check({ tasks: 'b:running', declared: 'newer', revision: 'r3' })
+    expect(check({ tasks: 'b:complete', declared: 'newer', revision: 'r3' })).toBe('failed')
+  })
+
+  it('keeps volumes while it runs, however old its task is', () => {
+    const check = watch('on-failure')
+    const moment = { ...running, ageMs: 8 * 86_400_000, input: dropping }
+    check(moment, 9 * 86_400_000)
+    expect(check(moment)).toBe('keeps volumes')
   })
 })
 

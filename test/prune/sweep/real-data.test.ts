@@ -182,11 +182,16 @@ serviceOr(
     if (name !== 'worker') await w.polled(isConnected, 'the client reaches the database again').then(w.settled)
     w.repo.commit({ 'file.txt': 'unrelated' })
     await w.pass(4, graceMs)
+    expect((await w.tasks(`${name}-api`)).includes('running')).toBe(name !== 'worker')
+    // The worker is reported as down, so prune offers no approval until it runs again.
+    if (name === 'worker') {
+      await swarm.docker(/start it again with "docker (.+?)"/.exec(await w.why('db'))[1].split(' '))
+      await w.pass(4, graceMs)
+    }
     expect([await volumesOn(1, name), await w.why('db')]).toEqual([
       [`${name}-db_data`],
       mentions(`${name}-api_app`, 'restored', '--approve'),
     ])
-    expect((await w.tasks(`${name}-api`)).includes('running')).toBe(name !== 'worker')
   })
 
   it('loses no volume of a renamed release, even without a wait', long, async () => {

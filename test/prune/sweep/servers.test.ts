@@ -38,6 +38,19 @@ describe('a dropped volume', { timeout: 120_000 }, () => {
     expect(await w.prune().service.application('db')).toMatchObject({ health: 'degraded', rollout: { services: [{ role: 'server' }] } })
   })
 
+  it('stays while a service that ran steadily has exited with status 0, until that is labelled as a task', async () => {
+    const w = await dropped(once)
+    w.fake.tasks.set('api_app', [{ createdMs: (await w.store.now()) - 3_600_000 }])
+    await w.pass(3)
+    w.fake.tasks.set('api_app', [ended('complete')])
+    await w.pass(3)
+    const releases = [{ healthReason: mentions('status 0', 'leasehold-role: task') }]
+    expect([w.a.names(), await w.prune().service.application('db')]).toMatchObject([['db_data'], { health: 'degraded', releases }])
+    w.repo.commit({ 'api.yml': stack({ deploy: { ...once.deploy, labels: { 'leasehold-role': 'task' } } }) })
+    await w.pass(4)
+    expect(w.state()).toEqual(deleted)
+  })
+
   it.each([
     ['completes', (w) => w.fake.tasks.set('api_app', [ended('complete')])],
     ['is labelled', (w) => w.repo.commit({ 'api.yml': stack({ deploy: { ...once.deploy, labels: { 'leasehold-role': 'server' } } }) })],

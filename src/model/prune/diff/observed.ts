@@ -49,7 +49,7 @@ export interface LiveTask {
   message: string
   /** Which run of a job the task belongs to. */
   jobIteration: number | null
-  /** In ms of the manager's clock, so it is compared only with that of other tasks. */
+  /** In ms of the manager's clock, so it must never shorten a wait; 0 if unknown. */
   createdMs: number
   /** The service's task template when the task was created. */
   spec: JsonMap

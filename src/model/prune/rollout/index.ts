@@ -2,7 +2,8 @@
  * Whether a commit has worked: every service that it declares runs the declared spec steadily, or has completed if it is meant to end.
  * Waves, `wait`, status and prune all ask this function.
  *
- * Time is measured between the controller's own checks, never by task timestamps, so a node's clock cannot shorten a wait.
+ * Time is measured between the controller's own checks, never by task timestamps, so a node's clock cannot shorten a wait. A task's
+ * age only decides whether its exit is reported.
  */
 import { nameIn, type LiveObject } from '../diff/observed.ts'
 import { valueAt } from '../document.ts'

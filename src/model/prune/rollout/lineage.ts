@@ -6,7 +6,7 @@ import { nameIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
 import { taskParts } from '../diff/service-write.ts'
 import { valueAt, type JsonMap } from '../document.ts'
 import { templateText, type TaskSummary } from '../health.ts'
-import { roleOf } from '../role.ts'
+import { isAtZero, isScheduled, restartOf, roleOf, statedRole } from '../role.ts'
 import type { Lineage, RolloutInput, RolloutRelease, ServiceHistory } from './types.ts'
 
 export interface Observed {
@@ -68,6 +68,23 @@ const withRunningTime = (lineage: Lineage, last: ServiceHistory | undefined, { s
   const runningSince = lineage.hasCompleted ? now : (lineage.runningSince ?? now)
   return { ...lineage, runningSince, ...(now - runningSince >= serverAfterMs && { ranUntilReplaced: true, wasInDoubt: false }) }
 }
+
+/** Whether the service may be a server that Swarm does not restart after an exit with status 0. */
+const mayStayStopped = (declared: JsonMap): boolean =>
+  statedRole(declared) === 'unknown' && restartOf(declared) === 'never' && !isAtZero(declared) && !isScheduled(declared)
+
+/** The task's own age counts, so that a server that ran before the first check is recognized at once. */
+export const withSteadyRun = (lineage: Lineage, declared: JsonMap, observed: Observed, { before, now }: RolloutInput): Lineage => {
+  const { tasks, stated, periodMs } = observed
+  const hasCompleted = lineage.hasCompleted || lineage.hasEverCompleted || tasks.some(({ state }) => state === 'complete')
+  if (before.step !== 'prune' || hasCompleted || !mayStayStopped(declared)) return lineage
+  const isSteady = stated.running.some(({ createdMs }) => createdMs > 0 && now - createdMs >= 2 * periodMs)
+  return isSteady ? { ...lineage, ranSteadily: true } : lineage
+}
+
+/** A steady run makes a service a server only once it has ended. Until then it may be a migration, for which volumes must wait. */
+export const isStoppedServer = (lineage: Lineage, declared: JsonMap, { stated }: Observed): boolean =>
+  lineage.ranSteadily === true && mayStayStopped(declared) && (lineage.hasCompleted || stated.exits.length > 0)
 
 export const nextLineage = (last: ServiceHistory | undefined, observed: Observed, input: RolloutInput): Lineage => {
   const { live, stated, differs, periodMs } = observed

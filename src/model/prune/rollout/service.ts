@@ -8,7 +8,7 @@ import { cleanExitText, summarizeTasks } from '../health.ts'
 import { isAtZero, restartOf, roleOf, statedRole, type Role } from '../role.ts'
 import type { ServiceSpec } from '../swarm/types.ts'
 import { monitorMs, nextDownAt, nextHistory, type Facts } from './history.ts'
-import { nextLineage, revertingEdit } from './lineage.ts'
+import { isStoppedServer, nextLineage, revertingEdit, withSteadyRun } from './lineage.ts'
 import type { RolloutInput, RolloutState, ServiceHistory } from './types.ts'
 
 interface Subject extends Pick<Facts, 'release' | 'declared' | 'commitWorked'> {
@@ -143,12 +143,13 @@ export const checkService = (subject: Subject, input: RolloutInput): ServiceChec
   const stated = summarizeTasks(live, tasks.list, certain)
   const periodMs = Math.max(monitorMs(declared), before.step === 'prune' ? before.graceMs : 0)
   const observed = { ...subject, live, tasks: tasks.list, stated, differs: edits.length > 0, periodMs }
-  const lineage = nextLineage(last, observed, input)
-  const role = before.step === 'wave' ? certain : roleOf(spec, lineage)
+  const lineage = withSteadyRun(nextLineage(last, observed, input), spec, observed, input)
+  const guessed = before.step === 'wave' ? certain : roleOf(spec, lineage)
+  const role = before.step === 'prune' && isStoppedServer(lineage, spec, observed) ? 'server' : guessed
   const facts = { ...observed, edits, lineage, role, summary: role === certain ? stated : summarizeTasks(live, tasks.list, role) }
   const history = nextHistory(last, facts, input.now)
   // Replacing an unfinished migration makes it look like a server, which must not release the volumes.
-  const mayMigrate = (role === 'unknown' && lineage.isChanged) || (lineage.wasInDoubt && roleOf(spec) === 'unknown')
+  const mayMigrate = (guessed === 'unknown' && lineage.isChanged) || (lineage.wasInDoubt && roleOf(spec) === 'unknown')
   const verdict = verdictOf(facts, history, input)
   const downAt = nextDownAt(last, facts, verdict.state, input.now)
   return { ...verdict, role, blocksVolumes: mayMigrate && !isAtZero(spec), history: { ...history, downAt } }

@@ -61,6 +61,8 @@ export interface Lineage extends RoleSigns {
   runningSince?: number | null
   /** An earlier spec of it completed. */
   hasEverCompleted?: boolean
+  /** Before it ever completed, a check saw a task of it running at an age of two grace periods. */
+  ranSteadily?: true
 }
 
 /** What earlier checks saw of one service. */

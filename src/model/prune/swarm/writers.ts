@@ -2,11 +2,11 @@
  * Keeps a second writer off a volume. Swarm lets any number of containers mount one, and a database's lock file does not work across
  * containers, so the old and the new service of a rename would corrupt their data while both look healthy.
  */
-import { labelOf, nameIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
+import { nameIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
 import type { JsonMap } from '../document.ts'
 import { summarizeTasks } from '../health.ts'
 import { repositoryOf } from '../image.ts'
-import { restartOf, roleOf } from '../role.ts'
+import { isScheduled, restartOf, roleOf } from '../role.ts'
 import { runsNothing } from '../sweep/scale-first.ts'
 import { scaledService } from '../sweep/specs.ts'
 import { hasEnded } from '../sweep/wanted.ts'
@@ -15,8 +15,6 @@ import { writableMountsOf, writtenByBoth, type VolumeMount } from './volume-moun
 
 const contested = (service: JsonMap, other: JsonMap): VolumeMount[] =>
   sharingOf(service, other) === 'none' ? writtenByBoth(service, other) : []
-
-const isScheduled = (spec: JsonMap): boolean => labelOf(spec, 'swarm.cronjob.enable') === 'true'
 
 const isScaledDown = (spec: JsonMap): boolean => {
   const { mode } = scaledService({ ID: '', Spec: spec })
