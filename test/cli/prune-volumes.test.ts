@@ -19,6 +19,7 @@ eachStore('the commands of volumes', (open) => {
       expect((await run('prune volumes')).out).toEqual(mentions('no removal', 'volume'))
       // The node count is unchanged, and no task refers to the old node any more.
       const fresh = playedNode('node4')
+      fresh.listed.Spec.Availability = 'drain'
       w.wire.nodes[2] = fresh.listed
       w.fake.nodes = 2
       w.engines.delete('c')

@@ -30,7 +30,7 @@ export const volumeRoutes = (app: Api, door: () => PruneDoor): void => {
     {
       schema: {
         operationId: 'acknowledgeVolumes',
-        summary: 'Skip the volumes of a release on a node that has left the Swarm',
+        summary: 'Skip the volumes of a release on a node that has left the Swarm or is not accessible',
         description: 'Deletes no volume: the removal stops waiting for that node. Audited.',
         tags,
         querystring: nothing,

@@ -1,5 +1,6 @@
 /** `leasehold swarm volumes` and `swarm acknowledge`: what became of the volumes of pruned releases, node by node. */
 import type { Command } from 'commander'
+import { mayAcknowledge } from '../../model/prune/sweep/coverage.ts'
 import type { VolumeCoverageView } from '../../prune/wire.ts'
 import { approvalReason } from '../approve.ts'
 import { act, type Cli } from '../support/cli.ts'
@@ -13,7 +14,8 @@ const nodeLines = (release: string, node: VolumeCoverageView['nodes'][number]): 
   if (deleted.length > 0) lines.push(`    deleted: ${deleted.join(', ')}`)
   if (left.length > 0) lines.push(`    not deleted: ${left.join(', ')}`)
   if (acknowledged !== null) lines.push(`    skipped by ${acknowledged.by}: ${acknowledged.reason}`)
-  else if (coverage === 'left') lines.push(`    to stop waiting for it: leasehold swarm acknowledge ${release} ${nodeId} --reason TEXT`)
+  else if (mayAcknowledge(coverage))
+    lines.push(`    to stop waiting for it: leasehold swarm acknowledge ${release} ${nodeId} --reason TEXT`)
   return lines
 }
 
@@ -48,9 +50,9 @@ export const defineVolumes = (command: Command, cli: Cli): void => {
 
 export const defineAcknowledge = (command: Command, cli: Cli): void => {
   command
-    .summary('Skip volume cleanup on a node that left the Swarm')
+    .summary('Skip volume cleanup on a node that cannot be checked')
     .description(
-      'Lets the removal of a release finish although a node with its data has left the Swarm. No volume is deleted: if the machine still exists, the data is still on it.',
+      'Lets the removal of a release finish although a node with its data has left the Swarm, or Leasehold has no access to it. No volume is deleted: if the machine still exists, the data is still on it.',
     )
     .argument('<release>')
     .argument('<node>', 'node id or host name, from "swarm volumes"')

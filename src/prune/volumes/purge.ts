@@ -3,7 +3,7 @@
  * node delays no other.
  */
 import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
-import { coverageOf, type CoverageRow, isComplete, openRows, targetNodes } from '../../model/prune/sweep/coverage.ts'
+import { coverageOf, type CoverageRow, isComplete, mayAcknowledge, openRows, targetNodes } from '../../model/prune/sweep/coverage.ts'
 import { coverageLines, type CoverageLine } from '../../model/prune/sweep/coverage-text.ts'
 import { known, nodeText } from '../../model/prune/sweep/facts.ts'
 import { nextRetryAt, isRetry } from '../../model/prune/sweep/node-volumes.ts'
@@ -20,7 +20,10 @@ export interface Purged {
   notes: string[]
 }
 
-const stageOf = (rows: readonly CoverageRow[]): Purged['stage'] =>
+const skipText = (release: string, nodeId: string): string =>
+  `; to stop waiting for it, run "leasehold swarm acknowledge ${release} ${nodeId} --reason TEXT"`
+
+const stageOf = (release: string, rows: readonly CoverageRow[]): Purged['stage'] =>
   isComplete(rows)
     ? { complete: true }
     : {
@@ -28,7 +31,7 @@ const stageOf = (rows: readonly CoverageRow[]): Purged['stage'] =>
         open: openRows(rows).map(({ nodeId, hostname, left, coverage, why }) => ({
           kind: 'volume',
           name: `${left.join(', ') || '(any)'} on ${nodeText({ id: nodeId, hostname })}`,
-          why: `${coverage}: ${why ?? ''}`,
+          why: `${coverage}: ${why ?? ''}${mayAcknowledge(coverage) ? skipText(release, nodeId) : ''}`,
         })),
       }
 
@@ -80,6 +83,6 @@ export const purgeVolumes = async (purge: Purge): Promise<Purged> => {
     const said = new Set(before === undefined ? [] : linesOf(before.nodes).map((one) => one.text))
     const lines = [...linesOf(rows).filter((one) => !said.has(one.text)), ...news.map((text): CoverageLine => ({ level: 'warn', text }))]
     const notes = [...(before?.reported ?? []), ...news, ...(isComplete(rows) ? linesOf(rows).map((one) => one.text) : [])]
-    return { stage: stageOf(rows), lines, notes }
+    return { stage: stageOf(owner.release, rows), lines, notes }
   })
 }

@@ -15,7 +15,7 @@ export interface VolumeService {
   /** Newest first. Without a release, lists the open removals; with one, all its removals. */
   list(release?: string): Promise<VolumeCoverageView[]>
   /**
-   * Acknowledges that a release's volumes on a node that left the Swarm will not be checked. It deletes nothing, and is audited. `node` is
+   * Acknowledges that a release's volumes on a departed or inaccessible node will not be checked. It deletes nothing, and is audited. `node` is
    * an id, or a hostname that only one open row has.
    * @throws LeaseholdError not_found, bad_request
    */

@@ -161,6 +161,16 @@ describe('coverage', () => {
     expect([await w.rows(), w.records(), await w.prune().volumes.list()]).toEqual([['done', 'done', 'done'], [], []])
   })
 
+  it('ends when a node without an access method is acknowledged, and deletes nothing there', async () => {
+    const w = await volumeWorld()
+    w.engines.delete('b')
+    await w.depart()
+    expect((await w.sweep()).items[0]?.why).toMatch(/Leasehold has no access.*swarm acknowledge db node2/)
+    await w.prune().volumes.acknowledge(root, { release: 'db', node: 'node2', reason: 'deleted by hand' })
+    await w.pass()
+    expect([await w.rows(), w.records(), w.b.names()]).toEqual([['done', 'unreached', 'done'], [], ['db_data']])
+  })
+
   it.each(['fails', 'is empty'])('is empty if the list of nodes %s', async (how) => {
     const w = await volumeWorld()
     if (how === 'fails') w.wire.before = refusing('GET /nodes')

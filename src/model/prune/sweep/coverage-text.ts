@@ -32,7 +32,7 @@ export const coverageLines = (release: string, rows: readonly CoverageRow[], nod
   const ids = new Set(rows.map((one) => one.nodeId))
   const unlisted = nodes.read ? nodes.value.filter((id) => !ids.has(id)) : []
   if (nodes.read && unlisted.length === 0 && isComplete(rows)) {
-    // A node that left the Swarm was not checked, so "all nodes" is reported only if none was acknowledged.
+    // An acknowledged node was not checked, so "all nodes" is reported only if there is none.
     if (deleted.length === 0) return given
     const every: CoverageLine[] =
       acknowledged.length > 0 || rows.length === 1

@@ -11,7 +11,7 @@ import { nodeText, type Read, type SwarmNode } from './facts.ts'
  * - `done`: the release's volumes on the node were deleted. `nothing`: it has none.
  * - `drained`, `down`: it is in the Swarm but cannot run a task. `left`: it has left the Swarm.
  * - `refused`: it was checked and kept a volume that is in use or unverified. `failed`: the check failed.
- * - `unreached`: it was not checked.
+ * - `unreached`: Leasehold has no access to it.
  */
 export type Coverage = (typeof coverages)[number]
 export const coverages = ['done', 'nothing', 'drained', 'down', 'left', 'refused', 'failed', 'unreached'] as const
@@ -21,7 +21,7 @@ export interface RecordedNode {
   hostname: string | null
 }
 
-/** An operator's acknowledgement that the volumes of a node that left the Swarm will not be checked. */
+/** An operator's acknowledgement that a node's volumes will not be checked. */
 export interface Acknowledged {
   by: string
   reason: string
@@ -68,11 +68,17 @@ const notAsked = (now: SwarmNode | null): { coverage: Coverage; why: string } =>
   if (now.state !== 'ready') return { coverage: 'down', why: `the Swarm reports the node as ${now.state}` }
   if (now.availability !== 'active')
     return { coverage: 'drained', why: `the node's availability is ${now.availability}, so it runs no tasks` }
-  return { coverage: 'unreached', why: 'the node is unreachable: set volumeJobImage, or set nodeEngines to a reachable address' }
+  return {
+    coverage: 'unreached',
+    why: 'Leasehold has no access to the node: set volumeJobImage, or set nodeEngines to a reachable address',
+  }
 }
 
 export const isCovered = ({ coverage, acknowledged }: CoverageRow): boolean =>
-  coverage === 'done' || coverage === 'nothing' || (coverage === 'left' && acknowledged !== null)
+  coverage === 'done' || coverage === 'nothing' || acknowledged !== null
+
+/** Waiting helps neither for a node that left the Swarm nor for one without an access method. */
+export const mayAcknowledge = (coverage: Coverage): boolean => coverage === 'left' || coverage === 'unreached'
 
 /**
  * @param before the previous rows; a finished node stays finished, even after it leaves the Swarm
@@ -101,7 +107,8 @@ const rowOf = (
     if (before?.coverage === 'done' || before?.coverage === 'nothing') return { ...before, ...row }
     const { coverage, why } = notAsked(now)
     // An acknowledgement lapses when the node rejoins.
-    const acknowledged = coverage === 'left' ? (before?.acknowledged ?? null) : null
+    const hasRejoined = before?.coverage === 'left' && coverage !== 'left'
+    const acknowledged = hasRejoined ? null : (before?.acknowledged ?? null)
     return { ...row, coverage, deleted, left: before?.left ?? [], why, acknowledged }
   }
   if (answer.kind === 'failed') return { ...row, coverage: 'failed', deleted, left: before?.left ?? [], why: answer.why }
@@ -117,13 +124,13 @@ export const openRows = (rows: readonly CoverageRow[]): CoverageRow[] => rows.fi
 
 export type Acknowledgement = { ok: true; rows: CoverageRow[] } | { ok: false; why: string }
 
-/** Only a node that left the Swarm can be acknowledged; any other must be checked. A reason is required. */
+/** A reason is required. */
 export const acknowledge = (rows: readonly CoverageRow[], nodeId: string, acknowledgement: Acknowledged): Acknowledgement => {
   const row = rows.find((one) => one.nodeId === nodeId)
   if (row === undefined) return { ok: false, why: `node ${nodeId} has no pending volume cleanup` }
   if (acknowledgement.reason.trim() === '')
     return { ok: false, why: "a reason is required, because the node's volumes will not be checked again" }
-  if (row.coverage !== 'left')
+  if (!mayAcknowledge(row.coverage))
     return {
       ok: false,
       why: `node ${nodeText({ id: nodeId, hostname: row.hostname })} has not left the Swarm: its cleanup status is ${row.coverage}`,
