@@ -49,6 +49,7 @@ it('shows a plan, takes a hold and an approval, and explains what became of each
   expect(await out(command)).toContain('Approved 2 removals')
   await w.pass()
   expect(await out('admin removals')).toMatch(/SWARM RELEASE.*\n.* shop /)
+  expect(await out('receipt shop')).toContain('leasehold swarm explain')
   await w.pass(2)
   expect(await out('admin removals')).not.toContain('shop')
   expect([w.names(), w.replicas('keep_app')]).toEqual([[], 1])

@@ -185,7 +185,7 @@ const nextStep = ({ key, whole, removals: [newest] }: ReceiptView): Step => {
   if (newest?.state === 'gone' && newest.volumesLeft?.length)
     return advice('When the data of a volume under "Left" is no longer needed, run "docker volume rm" on its node.')
   if (newest?.state === 'gone') return advice('No action is needed.')
-  return step(`${newest?.instanceID === '' ? 'prune ' : ''}explain ${newest?.removalID ?? key}`, 'show whether and when it will be deleted')
+  return step(`${newest?.instanceID === '' ? 'swarm ' : ''}explain ${newest?.removalID ?? key}`, 'show whether and when it will be deleted')
 }
 
 /** The result, reason and next step of the newest removal. */

@@ -2,8 +2,8 @@
 import { adoptHint, adopts } from './adoption.ts'
 import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
 
-const entryText = ({ kind, name, action, why }: PlanEntry): string | null => {
-  if (action === 'taken' && why?.includes(adoptHint)) return `${kind} ${name}: ${why}`
+const entryText = ({ kind, name, action, why, isAdoptable }: PlanEntry): string | null => {
+  if (isAdoptable) return null
   if (action === 'taken') return `${kind} ${name}: ${why ?? 'the name is in use'}. Delete it, declare it as external, or use another name`
   return action === 'blocked' ? `${kind} ${name}: ${why ?? 'cannot be changed'}` : null
 }
@@ -22,9 +22,12 @@ export const refusalsOf = (plan: ReleasePlan, onRecord: boolean): string[] => {
     onRecord || adopts(plan)
       ? []
       : plan.entries.filter((one) => one.kind === 'service' && one.action === 'unmanaged').map((one) => one.name)
-  const fix = plan.entries.some(({ why }) => why?.includes(adoptHint))
-    ? 'adopting the stack leaves them as they are'
-    : 'remove that stack first, or rename the release'
+  const adoptable = plan.entries.filter((one) => one.isAdoptable).map(({ kind, name }) => `${kind} ${name}`)
+  const adoption =
+    adoptable.length === 0
+      ? []
+      : [`stack ${plan.release} exists, and no record shows that this release created ${adoptable.join(', ')}: ${adoptHint}`]
+  const fix = adoptable.length > 0 ? 'adopting the stack leaves them as they are' : 'remove that stack first, or rename the release'
   const stack = unmanaged.length === 0 ? [] : [`stack ${plan.release} already has unmanaged services (${unmanaged.join(', ')}): ${fix}`]
-  return [...missing, ...unknown, ...stack, ...plan.entries.map(entryText).filter((one) => one !== null)]
+  return [...missing, ...unknown, ...adoption, ...stack, ...plan.entries.map(entryText).filter((one) => one !== null)]
 }

@@ -105,8 +105,27 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     const w = await world({ adopt: false })
     await w.extra()
     const { refused } = await w.plan()
-    expect(refused.join()).toContain('adopt: true')
+    expect(refused.join().match(/adopt: true/g)).toHaveLength(1)
+    expect(refused[0]).toContain('network shop_default, config shop_conf, secret shop_key, service shop_app')
     expect(refused.join()).not.toMatch(/Delete it|remove that stack/)
+  })
+
+  it('says how to delete an adopted secret after its rotation, because prune keeps it', async () => {
+    const w = await world()
+    await w.apply((await w.plan()).hash)
+    w.declare({ name: 'shop', policy: { pruneResources: true } })
+    const compose = { services: { app: { image: 'app:1', secrets: ['key'] } }, secrets: { key: { file: 'key.txt' } } }
+    for (const image of ['app:2', 'app:3']) {
+      compose.services.app.image = image
+      w.repo.commit({ 'shop.yml': JSON.stringify(compose), 'key.txt': 'rotated' })
+      await w.pass()
+    }
+    await w.pass(4)
+    const command = 'run "docker secret rm shop_key"'
+    expect((await w.plan()).text).toContain(
+      `secret shop_key: no longer declared; it was adopted, so prune keeps it: to delete it, ${command}`,
+    )
+    expect((await w.prune().service.explain('shop_key'))[0].why).toContain(command)
   })
 
   it('leaves a config with other content alone, and deploys the declared one under a versioned name', async () => {

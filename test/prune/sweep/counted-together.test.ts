@@ -18,7 +18,7 @@ describe('what one sweep found', { timeout: 120_000 }, () => {
     w.repo.commit({ ...filesOf('a'), ...filesOf('b') })
     await w.pass(2)
     const { plan } = await w.sweep()
-    expect(plan?.why).toContain('2 of 5')
+    expect(plan?.why).toMatch(/2 of 5.*limitSharePercent/)
     w.fake.tasks.set('b_app', [{ state: 'pending' }])
     await w.pass()
     expect([w.replicas('adb_app'), (await w.sweep()).plan]).toEqual([1, plan])

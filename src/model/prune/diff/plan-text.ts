@@ -16,7 +16,11 @@ const signs: Readonly<Record<PlanAction, string>> = {
   unchanged: '  unchanged',
 }
 const order = Object.keys(signs) as PlanAction[]
-const pruneHint = '; only prune with syncPolicy.pruneResources deletes it'
+
+const pruneHint = ({ name, isAdoptedSecret }: PlanEntry): string =>
+  isAdoptedSecret
+    ? `; it was adopted, so prune keeps it: to delete it, run "docker secret rm ${name}"`
+    : '; only prune with syncPolicy.pruneResources deletes it'
 
 /** Ends in a line feed. Unchanged objects are only counted. `delete` is shown as undeclared, because a sync never deletes. */
 export const planText = (plan: ReleasePlan): string => {
@@ -32,7 +36,7 @@ export const planText = (plan: ReleasePlan): string => {
 }
 
 const entryLines = (one: PlanEntry): string[] => [
-  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.restarts ? ' (restarts)' : ''}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint : ''}`,
+  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.restarts ? ' (restarts)' : ''}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint(one) : ''}`,
   ...one.changes
     .filter(({ field }) => field !== `Labels.${encryptedLabel}`)
     .map(({ field, from, to }) => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`),

@@ -4,7 +4,7 @@
  */
 import { adoptHint, adoptionNotes, isAdoptable, isLeftover, labelsFor, staysProtected } from '../adoption.ts'
 import type { SwarmKind } from '../names.ts'
-import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
+import { createdLabel, namespaceLabel, uidLabel } from '../swarm/stamp.ts'
 import type { Labels, ReleaseObjects } from '../swarm/types.ts'
 import { byText } from '../compose/shapes.ts'
 import type { JsonMap } from '../document.ts'
@@ -52,6 +52,10 @@ export interface PlanEntry {
   why: string | null
   /** An apply may replace the running tasks of this service. */
   restarts?: true
+  /** It is `taken`, and `adopt: true` would take it over. */
+  isAdoptable?: true
+  /** It is undeclared, but prune never deletes an adopted secret of a declared release. */
+  isAdoptedSecret?: true
 }
 
 /** Whether an apply would write the entry. Volumes are created by the nodes. */
@@ -219,7 +223,8 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
     const adoptable = !isOwned(one) && !isReused && (isLeft || isAdoptable(one.Spec, want.Name, release))
     if (!isOwned(one) && !isReused && !(adoptable && adopt)) {
       const why = hasReleaseUid(one) ? replacedText : takenBy(one.Spec, release)
-      return entry(want.Name, 'taken', one, [], adoptable ? `${why} (${adoptHint})` : why)
+      if (adoptable) return { ...entry(want.Name, 'taken', one, [], `${why} (${adoptHint})`), isAdoptable: true as const }
+      return entry(want.Name, 'taken', one, [], why)
     }
     const { changes, why, refusal = 'blocked', doubt = null } = compare({ ...want, Labels: labelsFor(kind, want.Labels, one.Spec) }, one)
     if (adoptable && (changes.length === 0 || why === null))
@@ -231,7 +236,10 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
   const others = seen.list.flatMap((one) => {
     const name = nameIn(one.Spec)
     if (names.has(name.toLowerCase())) return []
-    if (isOwned(one)) return [entry(name, 'delete', one, [], 'no longer declared')]
+    if (isOwned(one)) {
+      const isAdoptedSecret = kind === 'secret' && labelsIn(one.Spec)[createdLabel] === undefined
+      return [{ ...entry(name, 'delete', one, [], 'no longer declared'), ...(isAdoptedSecret && { isAdoptedSecret }) }]
+    }
     if (labelsIn(one.Spec)[namespaceLabel] !== release && !hasReleaseUid(one)) return []
     return [
       entry(

@@ -180,7 +180,10 @@ export const admit = (input: AdmitInput): Admitted => {
   for (const one of automatic)
     if (!isCounted(one) && isReady(one) && isDue(one)) begin.push({ one, plan: planId([one], input.hash), by: 'limits' })
 
-  const blocked = plans.flatMap(({ next, decision }) => (decision.kind === 'wait' ? [{ next, why: decision.why }] : []))
+  const blocked = plans.flatMap(({ next, decision }) => {
+    if (decision.kind !== 'wait') return []
+    return [{ next, why: decision.limit === 'share' ? `${decision.why}; the setting limitSharePercent sets that share` : decision.why }]
+  })
   const entries = rest.filter((one) => (one.unit.needsPerson !== null && isReady(one)) || blocked.some(({ next }) => next.includes(one)))
   const whys = new Set([...entries.flatMap((one) => one.unit.needsPerson ?? []), ...blocked.map(({ why }) => why)])
   // Units that need approval for another reason keep waiting too if there are too many, because that reason can end.

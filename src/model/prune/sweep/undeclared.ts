@@ -107,13 +107,14 @@ export const beginWalk = (application: string, candidates: ByKind<readonly Runni
 /** Whether all candidates are accounted for, so that no older revision needs to be read. */
 export const isDone = ({ rest }: Walk): boolean => listedKinds.every((kind) => rest[kind].length === 0)
 
-const unmarked = 'adopted rather than created by this controller, so its earlier use is unknown'
+const unmarkedText = ({ kind, name }: RunningObject): string =>
+  `adopted rather than created by this controller, so its earlier use is unknown; once no rollback needs it, run "docker ${kind} rm ${name}"`
 
 /** Checks a live object against the claim with its name. */
 const asClaimed = (object: RunningObject, claimed: BoundClaim, revision: number | null): Proved | Unexpected => {
   if (claimed.object !== null && claimed.object !== object.id)
     return { object, why: 'has the name of an object that this release created, but is a different object' }
-  if ((object.kind === 'config' || object.kind === 'secret') && !object.created) return { object, why: unmarked }
+  if ((object.kind === 'config' || object.kind === 'secret') && !object.created) return { object, why: unmarkedText(object) }
   return { object, claim: claimed, revision }
 }
 
