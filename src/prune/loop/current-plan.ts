@@ -66,7 +66,7 @@ export const plannerFor =
         },
       )
     const planned = await planWithVolumeNodes(plan, { store: loop.store, signal: entry.abort.signal, rendered }, place, snapshot)
-    await recordAdoptedRuns(loop.store, planned, snapshot)
+    await recordAdoptedRuns(loop.store, { swarm: place.swarm, clusterId: place.clusterId, signal: entry.abort.signal }, planned, snapshot)
     await reportMoves(leader, application.name, planned)
     if (snapshot.records.kind === 'read')
       noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })

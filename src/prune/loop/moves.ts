@@ -3,7 +3,7 @@ import { event } from '../../engine/record.ts'
 import { appendEvents } from '../../store/events.ts'
 import { saveLastRun } from '../../store/prune/last-runs.ts'
 import type { Store } from '../../store/store.ts'
-import { recordLastRuns } from '../volumes/places.ts'
+import { recordLastRuns, type SwarmAccess } from '../volumes/places.ts'
 import type { Leader } from './leader.ts'
 import type { PlannedApplication } from './plan.ts'
 import type { Snapshot } from './snapshots.ts'
@@ -12,7 +12,8 @@ import { about } from './status-events.ts'
 /** Records where the services that await adoption run, because an adoption that changes one may also move it. */
 export const recordAdoptedRuns = async (
   store: Store,
-  { clusterId, parts }: PlannedApplication,
+  access: SwarmAccess,
+  { parts }: PlannedApplication,
   { observation }: Snapshot,
 ): Promise<void> => {
   const { services } = observation.objects
@@ -20,7 +21,7 @@ export const recordAdoptedRuns = async (
   const ids = parts.flatMap(({ planned }) => planned.plan.entries).flatMap(({ action, id }) => (action === 'adopt' ? [id] : []))
   if (ids.length === 0 || !services.ok || !tasks.ok) return
   const adopted = services.list.filter(({ ID }) => ids.includes(ID))
-  await recordLastRuns(store, clusterId, adopted, { services: services.list, tasks: tasks.list })
+  await recordLastRuns(store, access, adopted, { services: services.list, tasks: tasks.list })
 }
 
 /** Emits one event for each move. The move is marked in the same transaction, so no restart or later plan repeats the event. */

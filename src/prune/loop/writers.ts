@@ -17,6 +17,7 @@ import { reusableMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
 import {
   anonymousVolumeWarnings,
   overlapReport,
+  replacedVolumeWarnings,
   startFirstWarnings,
   stoppingText,
   type DeclaredOverlap,
@@ -163,13 +164,16 @@ export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: 
   // A plan without a list of the services writes none.
   if (!services.ok) return report
   const restarting = plan.entries.filter(({ restarts }) => restarts)
-  const anonymous = restarting
+  const losses = restarting
     .flatMap(({ id }) => services.list.find(({ ID }) => ID === id) ?? [])
-    .flatMap(({ Spec }) => anonymousVolumeWarnings(Spec))
+    .flatMap(({ Spec }) => [
+      ...anonymousVolumeWarnings(Spec),
+      ...replacedVolumeWarnings(Spec, declaredSpec([objects], nameIn(Spec)) ?? Spec),
+    ])
   const users = (objects.services as unknown as JsonMap[]).filter((service) => reusableMountsOf(service).length > 0)
   const records = input.records.find(({ release }) => release === objects.release)
   const droppedMoves = records && locations ? droppedMovesOf(records, objects.services, services.list, locations) : []
-  if (users.length === 0 && droppedMoves.length === 0) return { ...report, warnings: anonymous }
+  if (users.length === 0 && droppedMoves.length === 0) return { ...report, warnings: losses }
 
   const written = servicesToWrite(objects, plan).map(({ Name }) => Name)
   const declared = users.map((service): DeclaredService => {
@@ -186,7 +190,7 @@ export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: 
   return {
     refusals: [...placement.refusals, ...overlap.refusals],
     waits: declared.flatMap(({ service, isWritten }) => (isWritten ? waitsOf(service, services.list, input) : [])),
-    warnings: [...placement.warnings, ...overlap.warnings, ...users.flatMap(startFirstWarnings), ...anonymous],
+    warnings: [...placement.warnings, ...overlap.warnings, ...startFirstWarnings(users), ...losses],
     moves: placement.moves,
   }
 }

@@ -22,7 +22,7 @@ export const droppedMovesOf = (
   { lastRuns, now }: VolumeLocations,
 ): LastRun[] =>
   lastRuns.filter((run) => {
-    if (moveOf(run, now) === undefined || declared.some(({ Name }) => Name === run.service)) return false
+    if (moveOf(run, now) === undefined || run.isDisposable || declared.some(({ Name }) => Name === run.service)) return false
     const live = services.find(({ Spec }) => nameIn(Spec) === run.service)
     if (live !== undefined) return labelOf(live.Spec, uidLabel) === records.uid
     return claimsOf(records).some(({ kind, name }) => kind === 'volume' && name === run.volume)

@@ -10,8 +10,8 @@ export const day = 86_400_000
 export const backup = { ...db, image: 'backup:1' }
 export const pruneFirst = { prune: true, pruneResources: true, pruneFirst: true }
 
-export const deployed = async ({ policy = {}, services = { db }, data = {}, tasks = [{ node: 2 }] } = {}) => {
-  const w = await pruneWorld({ apps: [] })
+export const deployed = async ({ policy = {}, services = { db }, data = {}, tasks = [{ node: 2 }], controller = {} } = {}) => {
+  const w = await pruneWorld({ apps: [], controller })
   const specs = [{ Role: 'manager' }, { Role: 'worker', Labels: { Disk: 'ssd' } }, { Role: 'worker' }]
   w.wire.nodes = specs.map((spec, index) => ({ ...playedNode(`node${index + 1}`).listed, Spec: { ...spec, Availability: 'active' } }))
   w.fake.tasks.set('pg_db', tasks)

@@ -7,10 +7,13 @@ import { mentions } from '../../support/mentions.ts'
 import { backup, day, db, deployed, pin, pinned, pruneFirst } from './database-world.ts'
 
 const movedTo = (node: number) =>
-  mentions(`pg_db started on node host-node${node}`, 'check which copy', pin, 'if the data was copied or does not matter')
+  mentions(`pg_db started on node host-node${node}`, 'check which copy', pin, 'leasehold-local-data: disposable')
+
+const pinTo = (node: number) => `for the data on host-node${node}, add "node.hostname == host-node${node}"`
+const returned = mentions('started on node host-node2', 'written on node host-node1', pinTo(1), pinTo(2))
 
 describe('a service that moves away from its data', { timeout: 120_000 }, () => {
-  it('is reported with its origin through a second move and a restart, until it returns', async () => {
+  it('is reported with its origin through a second move and a restart, until it is pinned back', async () => {
     const w = await deployed({ services: { db, backup } })
     await w.runOn('pg_db', 1)
     await w.restart()
@@ -18,19 +21,93 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     expect([await w.notes(), await w.moveEvents()]).toEqual([[movedTo(1)], 1])
     await w.runOn('pg_db', 3)
     expect([await w.notes(), await w.moveEvents()]).toEqual([[movedTo(3)], 2])
+    expect(await w.notes()).toEqual([mentions('written on node host-node1, host-node2', ...[1, 2, 3].map(pinTo))])
     const returning = { db: pinned('node.hostname == host-node2'), backup }
     expect(await w.plan(returning)).toEqual([mentions('for the data on host-node2, keep the declared constraints')])
+    await w.pass()
     await w.runOn('pg_db', 2)
     expect([await w.notes(), await w.moveEvents()]).toEqual([[], 2])
   })
 
-  it('is reported while the commit is broken, until it returns', async () => {
+  it.each([
+    ['at once', [[2]]],
+    ['beside its last task', [[1, 2], [2]]],
+  ])('moves again when it returns without a pin, %s', async (_, steps) => {
+    const w = await deployed()
+    w.wire.nodes.pop()
+    await w.runOn('pg_db', 1)
+    for (const nodes of steps) await w.runOn('pg_db', ...nodes)
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[returned], 2])
+  })
+
+  it.each([
+    ['its new node', 'node.hostname == host-node1', 0],
+    ['its new node, by role', 'node.role == manager', 0],
+    ['its new node and an empty one', 'node.hostname != host-node2', 1],
+    ['both copies', 'node.hostname != host-node3', 1],
+    ['its old node, where it has not started', 'node.hostname == host-node2', 1],
+  ])('that is then pinned to %s (%s) has %i warnings', async (_, constraint, warnings) => {
+    const w = await deployed()
+    await w.runOn('pg_db', 1)
+    w.commit({ db: pinned(constraint) })
+    await w.pass(2)
+    expect([(await w.notes()).length, await w.moveEvents()]).toEqual([warnings, 1])
+  })
+
+  it.each(['before', 'after'])('stays reported if it is pinned to a node without a copy, %s another move', async (when) => {
+    const w = await deployed()
+    if (when === 'after') await w.runOn('pg_db', 1)
+    w.commit({ db: pinned('node.hostname == host-node3') })
+    await w.pass()
+    await w.runOn('pg_db', 3)
+    await w.pass(2)
+    expect(await w.notes()).toEqual([mentions('started on node host-node3', 'with "node.hostname == host-node2"')])
+  })
+
+  it('stays reported when its constraints admit one node only because the other has left', async () => {
+    const w = await deployed({ services: { db: pinned('node.role == worker') } })
+    await w.runOn('pg_db', 3)
+    const [second] = w.wire.nodes.splice(1, 1)
+    await w.pass(2)
+    expect(await w.notes()).toEqual([mentions('started on node host-node3', 'left the Swarm')])
+    w.wire.nodes[1] = second
+    await w.runOn('pg_db', 2)
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[mentions('written on node host-node3')], 2])
+  })
+
+  it('is not judged by its pin while the nodes cannot be listed', async () => {
+    const w = await deployed()
+    await w.runOn('pg_db', 1)
+    w.commit({ db: pinned('node.hostname == host-node2') })
+    await w.pass()
+    w.wire.before = (call) => (call === 'GET /nodes' ? Promise.reject(new Error('connection lost')) : null)
+    await w.runOn('pg_db', 2)
+    expect(await w.notes()).toHaveLength(1)
+    w.wire.before = () => null
+    await w.pass()
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[], 1])
+  })
+
+  it('gets no warning or event if its data is disposable, but its rename is still refused', async () => {
+    const cache = { ...db, deploy: { labels: { 'leasehold-local-data': 'disposable' } } }
+    const w = await deployed({ services: { db: cache } })
+    await w.runOn('pg_db', 1)
+    expect([await w.notes(), await w.plan({ db: { ...cache, image: 'postgres:18' } })]).toEqual([[], []])
+    expect(await w.plan({ db })).toEqual([movedTo(1)])
+    w.fake.take('service', 'pg_db')
+    expect(await w.plan({ postgres: cache })).toEqual([mentions('refused', pin)])
+    w.commit({ web: { image: 'web:1' } })
+    await w.pass()
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[], 0])
+  })
+
+  it('is reported while the commit is broken', async () => {
     const w = await deployed()
     w.repo.commit({ 'pg.yml': 'services: [' })
     await w.runOn('pg_db', 1)
     expect([(await w.shown()).sync, await w.notes(), await w.moveEvents()]).toEqual(['unknown', [movedTo(1)], 1])
     await w.runOn('pg_db', 2)
-    expect(await w.notes()).toEqual([])
+    expect(await w.notes()).toEqual([returned])
   })
 
   it('has its new node recorded while the services cannot be listed, and is reported once they can', async () => {
@@ -70,7 +147,12 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
 
   it.each([
     ['an external volume', { data: { external: true } }, [[1]], [mentions('if it is local', pin)]],
-    ['both replicas', { tasks: [{ node: 2 }, { node: 3 }] }, [[1, 1]], [mentions('add "node.hostname != host-node1"')]],
+    [
+      'both replicas',
+      { services: { db: { ...db, deploy: { replicas: 2 } } }, tasks: [{ node: 2 }, { node: 3 }] },
+      [[1, 1]],
+      [mentions('add "node.hostname != host-node1"')],
+    ],
     ['a node that has left', { tasks: [{ node: 4 }] }, [[1]], [mentions('written on node node4', 'left the Swarm')]],
     ['one of two replicas', { tasks: [{ node: 2 }, { node: 3 }] }, [[1, 2]], []],
     ['a global service', { services: { db: { ...db, deploy: { mode: 'global' } } } }, [[1]], []],
@@ -139,7 +221,7 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     expect(await w.notes()).toEqual([])
   })
 
-  it('has its origin named to every successor, which keeps the warning unless it returns there', async () => {
+  it('has its origin named to every successor, whose pin to a copy ends the warning', async () => {
     const w = await deployed()
     await w.runOn('pg_db', 1)
     expect((await w.plan({ postgres: db }))[0]).toContain('pin pg_db to the node that you choose')
@@ -154,9 +236,7 @@ describe('a service that moves away from its data', { timeout: 120_000 }, () => 
     for (const constraint of ['node.labels.Disk == ssd', 'node.role == manager'])
       expect(await w.plan({ postgres: pinned(constraint) })).toEqual([mentions('warning', ...both)])
     await w.pass()
-    expect([await w.notes(), await w.moveEvents()]).toEqual([[mentions('pg_postgres started on node host-node1', '== host-node2')], 1])
-    await w.runOn('pg_postgres', 2)
-    expect(await w.notes()).toEqual([])
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[], 1])
   })
 
   it.each([
@@ -211,6 +291,23 @@ describe('a plan that restarts a service', { timeout: 120_000 }, () => {
     ])
     await w.pass()
     expect([(await w.shown()).sync, await w.notes(), await w.moveEvents()]).toEqual(['synced', [], 0])
+  })
+
+  it("warns that a renamed key loses the volume, unless it keeps the volume's name", async () => {
+    const w = await deployed()
+    const planText = async (store: object) => {
+      const services = { db: { ...pinned('node.hostname == host-node2'), volumes: ['store:/data'] } }
+      w.repo.commit({ 'pg.yml': JSON.stringify({ services, volumes: { store } }) })
+      return (await w.prune().service.plan('shop'))[0].plan.text
+    }
+    expect(await planText({})).toEqual(mentions('pg_db loses its volume pg_data', 'mounts pg_store', '"name: pg_data"'))
+    expect(await planText({ name: 'pg_data' })).not.toMatch(/warning|blocked/)
+  })
+
+  it('has one start-first warning for all its global services', async () => {
+    const w = await deployed()
+    const agent = { ...backup, deploy: { mode: 'global', update_config: { order: 'start-first' } } }
+    expect(await w.plan({ db, one: agent, two: agent })).toEqual([mentions('services pg_one, pg_two use start-first')])
   })
 
   it('warns about a volume that the service only reads', async () => {

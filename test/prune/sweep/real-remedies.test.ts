@@ -105,6 +105,46 @@ serviceOr(
     await expectRows(w)
   })
 
+  it('bring back a row that a database wrote before it returned to its old node, and report its clean stop', long, async () => {
+    const deploy = { restart_policy: { condition: 'on-failure' } }
+    const w = await world('back', { ...postgres, deploy })
+    const containerOn = async (node: number) => (await swarm.node(node).docker(['ps', '-qf', 'volume=back_data'])).trim()
+    const query = (node: number, text: string) => {
+      const exec = async (_key: string, ...command: string[]) =>
+        (await swarm.node(node).docker(['exec', await containerOn(node), ...command])).trim()
+      return sql({ ...w, exec }, 'app', text)
+    }
+    const setAvailability = (node: number, value: string) =>
+      swarm.docker(['node', 'update', '--availability', value, swarm.node(node).hostname])
+    const shown = async () => (await w.prune().service.application('back')).releases[0]
+    const events = async () => (await toldOf(w.context.store, 'back')).filter((code) => code === 'application.service-moved').length
+    await fill(w)
+    await setAvailability(2, 'drain')
+    await query(1, 'create table orders as select 101')
+    await setAvailability(2, 'active')
+    await w.pass()
+
+    await swarm.node(2).docker(['tag', postgres.image, 'test-postgres:next'])
+    await swarm.node(1).docker(['tag', postgres.image, 'test-postgres:next'])
+    await setAvailability(1, 'pause')
+    await w.push(w.stack('app', { image: 'test-postgres:next' }))
+    expect(await query(2, 'select count(*) from orders')).toBe('100')
+    await setAvailability(1, 'active')
+    await w.pass()
+    const [{ text }] = (await shown()).notes
+    expect([text, await events()]).toEqual([mentions(`was written on node ${swarm.node(1).hostname}`), 2])
+
+    await w.push(w.stack('app', { image: 'test-postgres:next', deploy: { ...deploy, ...constraintIn(text) } }))
+    expect(await query(1, 'table orders')).toBe('101')
+    await w.pass(2)
+    expect([await shown(), await events()]).toMatchObject([{ notes: [], health: 'healthy' }, 2])
+
+    await swarm.node(1).docker(['stop', await containerOn(1)])
+    await w.passUntil(async () => (await shown()).health === 'degraded', 'the stop is reported')
+    expect((await shown()).healthReason).toContain('leasehold-role')
+    await swarm.docker(['service', 'rm', 'back_app'])
+  })
+
   it('bring back the rows of an adopted database that a new image has moved', long, async () => {
     const w = await realWorld(swarm, image, 'hand')
     onTestFinished(() => w.close(), 120_000)

@@ -9,6 +9,7 @@ import { volumeWorld } from '../../support/prune-volumes.ts'
 import { releaseFile, toldOf } from '../../support/prune-world.ts'
 import { serviceOr } from '../../support/services/skip.ts'
 import { startSwarm, swarmAvailable } from '../../support/services/swarm.ts'
+import { db, deployed, pinned } from './database-world.ts'
 
 const day = 86_400_000
 const graceMs = 900_000
@@ -82,6 +83,30 @@ serviceOr(
     })
     await w.pass()
     expect(w.replicas('pr1_app')).toBe(0)
+  })
+
+  it.each([
+    ['Swarm', db],
+    ['a pin to a wrong node', pinned('node.hostname == host-node1')],
+  ])('from 0.8 restarts no service, and keeps a move that %s caused', { timeout: 120_000 }, async (_, service) => {
+    const old = unpackBefore({ kind: 'found', commit: 'e83fad6c', what: 'release 0.8' })
+    onTestFinished(() => old.remove())
+    const { createPrune: create } = await import(join(old.program, '../../src/prune/loop/index.ts'))
+    const w = await deployed({ controller: { create } })
+    w.commit({ db: service })
+    await w.pass()
+    await w.runOn('pg_db', 1)
+    const [date] = /ends at \S+/.exec((await w.notes())[0])
+
+    const from = w.fake.calls.length
+    await w.restart({}, { create: createPrune })
+    await w.pass(3)
+    expect(w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))).toEqual([])
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[mentions('written on node host-node2', 'leasehold-local-data', date)], 1])
+    w.commit({ db: pinned('node.hostname == host-node2') })
+    await w.pass()
+    await w.runOn('pg_db', 2)
+    expect([await w.notes(), await w.moveEvents()]).toEqual([[], 1])
   })
 
   it.each([

@@ -36,6 +36,18 @@ export const admittedNodes = (service: JsonMap, nodes: readonly PlacementNode[])
   return nodes.filter((node) => constraints.every((one) => admits(one, node)))
 }
 
+export const isPinnedTo = (service: JsonMap, ids: readonly string[], nodes: readonly PlacementNode[]): boolean => {
+  const admitted = admittedNodes(service, nodes)
+  return admitted.length > 0 && admitted.every(({ id }) => ids.includes(id))
+}
+
+/** Equal for equal constraints in any order; empty if the service has none. */
+export const constraintsKey = (service: JsonMap): string =>
+  constraintsOf(service)
+    .map(({ key, operator, value }) => `${key}${operator}${value}`)
+    .toSorted()
+    .join()
+
 /** Whether a constraint selects a node by its hostname or id. */
 export const namesNode = (service: JsonMap): boolean =>
   constraintsOf(service).some(({ key, operator }) => operator === '==' && (key === 'node.hostname' || key === 'node.id'))

@@ -3,8 +3,18 @@ import { iso } from '../../../lib/iso-time.ts'
 import { nameIn } from '../diff/observed.ts'
 import { valueAt, type JsonMap } from '../document.ts'
 import { nodeText } from '../sweep/facts.ts'
-import { admittedNodes, constraintsFor, namesNode, type PlacementNode } from './constraints.ts'
-import { isGlobal, moveOf, moveReportMs, partnersOf, writersOf, type LastRun, type Move } from './last-runs.ts'
+import { admittedNodes, constraintsFor, constraintsKey, isPinnedTo, namesNode, type PlacementNode } from './constraints.ts'
+import {
+  hasDisposableData,
+  isGlobal,
+  localDataLabel,
+  moveOf,
+  moveReportMs,
+  partnersOf,
+  writersOf,
+  type LastRun,
+  type Move,
+} from './last-runs.ts'
 import type { Succession, Takeover, VolumeLocations } from './successors.ts'
 import { namesText, servicesText } from './writer-text.ts'
 
@@ -26,11 +36,6 @@ const nodeNames = (ids: readonly string[], nodes: readonly PlacementNode[], { pl
   return ids.map((id) => nodeText({ id, hostname: hostnameOf(id) })).join(', ')
 }
 
-const isPinnedTo = (service: JsonMap, ids: readonly string[], nodes: readonly PlacementNode[]): boolean => {
-  const admitted = admittedNodes(service, nodes)
-  return admitted.length > 0 && admitted.every(({ id }) => ids.includes(id))
-}
-
 const pinText = ({ service, names }: Subject, withData: readonly PlacementNode[], nodes: readonly PlacementNode[]): string => {
   const constraints = constraintsFor(withData, nodes).join(' and ')
   const key = `the deploy.placement.constraints of ${namesText(names)}`
@@ -48,8 +53,22 @@ const reopenTexts = (node: PlacementNode): string[] => [
 const stepsToCopy = (subject: Subject, ids: readonly string[], nodes: readonly PlacementNode[]): string => {
   const withData = nodes.filter(({ id }) => ids.includes(id))
   if (withData.length === 0) return 'copy it from that node, which has left the Swarm'
-  const pin = isPinnedTo(subject.service, ids, nodes) ? 'keep the declared constraints' : pinText(subject, withData, nodes)
+  const isPinned = constraintsKey(subject.service) !== '' && isPinnedTo(subject.service, ids, nodes)
+  const pin = isPinned ? 'keep the declared constraints' : pinText(subject, withData, nodes)
   return [...withData.flatMap(reopenTexts), pin].join(' and ')
+}
+
+/** The steps to each copy. A single replica left a whole copy on each earlier node, whereas several replicas need their nodes together. */
+const choicesText = (
+  subject: Subject,
+  run: Pick<LastRun, 'nodeIds'>,
+  { origin }: Move,
+  nodes: readonly PlacementNode[],
+  locations: VolumeLocations,
+): string => {
+  const isSingle = Number(valueAt(subject.service, ['Mode', 'Replicated', 'Replicas']) ?? 1) <= 1
+  const copies = [...(isSingle ? origin.map((id) => [id]) : [origin]), run.nodeIds]
+  return copies.map((ids) => `for the data on ${nodeNames(ids, nodes, locations)}, ${stepsToCopy(subject, ids, nodes)}`).join('; ')
 }
 
 const checkCopiesText = (here: string): string => `check which copy has the data, because anything written since the move stays on ${here}`
@@ -121,11 +140,12 @@ const problemWithLastNodes = (group: TakeoverGroup, nodes: readonly PlacementNod
 /** After a move, either copy may have the data, so the message names both, and constraints that select either one are not refused. */
 const problemAfterMove = (
   group: TakeoverGroup,
-  { origin }: Move,
+  move: Move,
   nodes: readonly PlacementNode[],
   succession: Succession,
 ): PlacementProblem | null => {
   const { service, predecessor } = group
+  const { origin } = move
   const isPinned = [origin, predecessor.nodeIds].some((ids) => isPinnedTo(service, ids, nodes))
   // The plan already has the service's own warning about its move.
   if (isPinned && isReturn(group)) return null
@@ -136,8 +156,7 @@ const problemAfterMove = (
   const ifLocal = predecessor.isExternal ? 'if that external volume is local, ' : ''
   const clauses = [
     `${takeoverText(group)}, which moved from node ${there} to node ${here}${risk}: ${ifLocal}${checkCopiesText(here)}`,
-    `for the data on ${there}, ${stepsToCopy(group, origin, nodes)}`,
-    `for the data on ${here}, ${stepsToCopy(group, predecessor.nodeIds, nodes)}`,
+    choicesText(group, predecessor, move, nodes, succession),
     ...(severity === 'refusal' ? cautionsFor(group, nodes, succession) : []),
   ]
   return { severity, text: clauses.join('; ') }
@@ -155,7 +174,7 @@ const problemOf = (group: TakeoverGroup, succession: Succession): PlacementProbl
 const groupKey = (takeover: Takeover): string => {
   const { volume, nodeIds, isExternal, move } = takeover.predecessor
   const constraints = valueAt(takeover.service, ['TaskTemplate', 'Placement', 'Constraints']) ?? []
-  return JSON.stringify([volume, nodeIds, isExternal, move?.origin, isReturn(takeover), constraints])
+  return JSON.stringify([volume, nodeIds, isExternal, move?.origin, isReturn(takeover), constraints, hasDisposableData(takeover.service)])
 }
 
 /** A service that keeps its name only gets a warning, so that no update, revert or repair is blocked. */
@@ -166,7 +185,8 @@ export const placementProblems = (takeovers: readonly Takeover[], succession: Su
     const group = { ...(all[0] as Takeover), names, predecessorNames }
     const problem = problemOf(group, succession)
     if (problem === null) return []
-    return [isReturn(group) ? { ...problem, severity: 'warning' } : problem]
+    const severity = isReturn(group) ? 'warning' : problem.severity
+    return severity === 'warning' && hasDisposableData(group.service) ? [] : [{ ...problem, severity }]
   })
 
 export interface MoveWarning {
@@ -181,13 +201,14 @@ const moveText = (service: JsonMap, run: MoveWarning['run'], locations: VolumeLo
   const there = nodeNames(origin, nodes, locations)
   const here = nodeNames(run.nodeIds, nodes, locations)
   const steps = listed.read
-    ? stepsToCopy({ service, names: [run.service] }, origin, nodes)
-    : `pin the service there (the nodes could not be listed: ${listed.why})`
+    ? choicesText({ service, names: [run.service] }, run, run.move, nodes, locations)
+    : `the nodes could not be listed: ${listed.why}`
   const volume = run.isExternal ? `external volume ${run.volume}, if it is local,` : `volume ${run.volume}`
   return [
-    `service ${run.service} started on node ${here}, but ${volume} was written on node ${there}: ${checkCopiesText(here)}`,
-    `for the data on ${there}, ${steps}`,
-    `if the data was copied or does not matter, ignore this warning, which ends at ${iso(at + moveReportMs)}`,
+    `service ${run.service} started on node ${here}, but ${volume} was written on node ${there}: ${checkCopiesText(here)}, and pin the service to that copy`,
+    steps,
+    `if the data does not matter, add ${localDataLabel}: disposable to its deploy.labels`,
+    `a new pin or that label ends this warning, which otherwise ends at ${iso(at + moveReportMs)}`,
   ].join('; ')
 }
 
@@ -203,7 +224,7 @@ export const droppedMoveText = (run: LastRun, locations: VolumeLocations): strin
 
 /** The recorded moves of a declared service. An automated sync applies a plan at once, so these warnings stay in the status. */
 export const moveWarnings = (service: JsonMap, locations: VolumeLocations): MoveWarning[] => {
-  if (isGlobal(service)) return []
+  if (isGlobal(service) || hasDisposableData(service)) return []
   return writersOf(service).flatMap((writer) => {
     const recorded = locations.lastRuns.find((one) => one.volume === writer.volume && one.service === writer.service)
     const move = recorded && moveOf(recorded, locations.now)

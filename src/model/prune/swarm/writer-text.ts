@@ -5,7 +5,7 @@ import { nodeText, removeNodeAdvice, type Read, type SwarmNode } from '../sweep/
 import { anonymousVolumesOf } from '../sweep/specs.ts'
 import { removalAdvice, removeCommand, type DroppedServices, type Refusal } from './dropped.ts'
 import { sharingAdvice, sharingLabel, sharingOf } from './sharing.ts'
-import { writableMountsOf } from './volume-mounts.ts'
+import { reusableMountsOf, writableMountsOf, type VolumeMount } from './volume-mounts.ts'
 import type { Overlap, Standing, StoppingWriter } from './writers.ts'
 
 /** An overlap with the declared service that it concerns. */
@@ -99,17 +99,43 @@ export const stoppingText = ({ volume, service, nodeId }: StoppingWriter, nodes:
   return `${mounts} on node ${nodeText(node)}${node.state === 'ready' ? '' : `, which is ${node.state}: ${removeNodeAdvice([node])}`}`
 }
 
-/** With `start-first`, the old and the new task of a single replica run at once. */
-export const startFirstWarnings = (service: JsonMap): string[] => {
+/** The keys that make the old and the new task of a single replica, or of one node, run at once. */
+const startFirstKeys = (service: JsonMap): string[] => {
   const sections = Object.entries({ UpdateConfig: 'update_config', RollbackConfig: 'rollback_config' })
   const keys = sections.flatMap(([field, key]) => (valueAt(service, [field, 'Order']) === 'start-first' ? [`deploy.${key}.order`] : []))
   const isSingle = (valueAt(service, ['Mode', 'Replicated', 'Replicas']) ?? 1) === 1
-  if (keys.length === 0 || !isSingle || sharingOf(service, service) !== 'none') return []
-  const name = nameIn(service)
-  const remedy = `set ${keys.join(' and ')} to stop-first; ${sharingAdvice([service], () => [name])}`
-  return writableMountsOf(service)
-    .filter((one) => !one.isRemote)
-    .map((one) => `service ${name} uses start-first, so two of its tasks write to volume ${one.name} during an update: ${remedy}`)
+  return isSingle && sharingOf(service, service) === 'none' ? keys : []
+}
+
+const localVolumesOf = (service: JsonMap): string[] => writableMountsOf(service).flatMap((one) => (one.isRemote ? [] : [one.name]))
+
+/** One warning covers all services of a release. */
+export const startFirstWarnings = (all: readonly JsonMap[]): string[] => {
+  const services = all.filter((one) => startFirstKeys(one).length > 0 && localVolumesOf(one).length > 0)
+  if (services.length === 0) return []
+  const names = services.map(nameIn)
+  const volumes = [...new Set(services.flatMap(localVolumesOf))]
+  const keys = [...new Set(services.flatMap(startFirstKeys))]
+  const overlap = names.length === 1 ? 'uses start-first, so two of its tasks' : 'use start-first, so two tasks of each'
+  const sharing =
+    names.length === 1
+      ? sharingAdvice(services, () => names)
+      : `for shared files, never a database, add each service's own name to ${sharingLabel} in its deploy.labels`
+  const written = `${volumes.length === 1 ? 'volume' : 'volumes'} ${namesText(volumes)}`
+  return [`${servicesText(names)} ${overlap} write to ${written} during an update: set ${keys.join(' and ')} to stop-first; ${sharing}`]
+}
+
+/** A volume's key is part of its name, so renaming the key mounts another volume. */
+export const replacedVolumeWarnings = (live: JsonMap, declared: JsonMap): string[] => {
+  const onlyIn = (spec: JsonMap, other: JsonMap): VolumeMount[] =>
+    reusableMountsOf(spec).filter(({ name }) => !reusableMountsOf(other).some((one) => one.name === name))
+  const gained = onlyIn(declared, live)
+  return onlyIn(live, declared).flatMap(({ name, path, isRemote }) => {
+    const next = gained.find((one) => one.path === path) ?? gained[0]
+    if (next === undefined || (isRemote && next.isRemote)) return []
+    const remedy = `unless you have copied the data there, set "name: ${name}" on the new volume`
+    return [`service ${nameIn(live)} loses its volume ${name}, and mounts ${next.name} instead, which starts empty if it is new: ${remedy}`]
+  })
 }
 
 /** Swarm deletes an anonymous volume with its container. @param live the spec of a service whose tasks an apply may replace */
