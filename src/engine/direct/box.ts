@@ -113,7 +113,8 @@ export const updateLabels = async ({ context }: DirectRuntime, record: LeaseReco
   const identity = identityOf(attempt)
   const relabel = provider.relabel?.bind(provider)
   if (identity === null || !relabel) throw labelsNotUpdated(lease.id, 'it has no box with updatable labels')
-  const request = { labels: movingLabels(to), nowMs: nowMs ?? (await context.store.now()) }
+  const evenIfStopped = to.keep && to.state === 'released'
+  const request = { labels: movingLabels(to), nowMs: nowMs ?? (await context.store.now()), evenIfStopped }
   const outcome = await callProvider(provider, `labelling ${identity.nativeId}`, { ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
     relabel(identity, request, config, call),
   )

@@ -57,12 +57,13 @@ export const addLabels = async (account: Account, resource: ResourceIdentity, la
 export const relabel = async (
   account: Account,
   resource: ResourceIdentity,
-  { labels, nowMs }: RelabelRequest,
+  { labels, nowMs, evenIfStopped }: RelabelRequest,
   context: CallContext,
 ): Promise<RelabelOutcome> => {
   const { ec2, instance } = await readInstance(account, resource, context)
   if (!instance) return { kind: 'unknown', error: stateText(resource.nativeId, instance) }
-  if (!isUp(instance)) return { kind: 'ended', why: stateText(resource.nativeId, instance) }
+  const isRetainable = evenIfStopped && ['stopping', 'stopped'].includes(instance.State?.Name ?? '')
+  if (!isUp(instance) && !isRetainable) return { kind: 'ended', why: stateText(resource.nativeId, instance) }
   if (!isDirect(tagMap(instance.Tags))) return { kind: 'replaced', why: `${resource.nativeId} is not a direct machine` }
   await writeTags(ec2, resource, guardTags(labels, nowMs), context)
   return { kind: 'moved' }

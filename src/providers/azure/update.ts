@@ -41,14 +41,19 @@ export const grant = async (arm: Arm, identity: ResourceIdentity, publicKey: str
   await mergeTags(arm, (await runningVm(arm, identity)).id, grantTags(publicKey))
 }
 
-export const relabel = async (arm: Arm, identity: ResourceIdentity, { labels, nowMs }: RelabelRequest): Promise<RelabelOutcome> => {
+export const relabel = async (
+  arm: Arm,
+  identity: ResourceIdentity,
+  { labels, nowMs, evenIfStopped }: RelabelRequest,
+): Promise<RelabelOutcome> => {
   const exact = await readExact(arm, identity)
   if (exact.is === 'replaced') return { kind: 'replaced', why: exact.why }
   if (exact.is === 'absent') return { kind: 'ended', why: `VM ${identity.nativeId} no longer exists` }
   if (exact.kind !== 'vm' || !isDirect(tagsOf(exact.resource)))
     return { kind: 'replaced', why: `${identity.nativeId} is not a direct machine` }
   const down = whyDown(exact.resource)
-  if (down !== null) return { kind: 'ended', why: down }
+  const isRetainable = evenIfStopped && exact.resource.properties.provisioningState !== 'Deleting'
+  if (down !== null && !isRetainable) return { kind: 'ended', why: down }
   await mergeTags(arm, exact.id, guardTags(labels, nowMs))
   return { kind: 'moved' }
 }

@@ -41,6 +41,8 @@ export type RemoveOutcome = Rated &
 
 export interface RelabelRequest extends Pick<DirectRequest, 'nowMs'> {
   labels: MovingLabels
+  /** The labels retain the box, so also write them on a stopped machine that still has its disk. */
+  evenIfStopped?: boolean
 }
 
 export type RelabelOutcome = Rated &

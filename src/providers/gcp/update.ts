@@ -9,13 +9,18 @@ import { ensureRule, managesRule, ruleName, rulePrefix } from './network.ts'
 import { get, locate, renamed } from './read.ts'
 import { describe, isUp, stateText, type Described } from './resources.ts'
 
-/** The instance if it is up, or else why it is not. */
-const running = async (gcp: Gcp, resource: ResourceIdentity, context: CallContext): Promise<Described | string> => {
+/** The instance if it is up or has one of the `accepted` states, or else why it is not. */
+const running = async (
+  gcp: Gcp,
+  resource: ResourceIdentity,
+  context: CallContext,
+  accepted: readonly string[] = [],
+): Promise<Described | string> => {
   const instance = await get(gcp, locate(gcp, resource), context)
   if (!instance) return `instance ${resource.nativeId} no longer exists`
   const mismatch = renamed(resource, instance)
   if (mismatch !== null) throw new Error(mismatch)
-  return isUp(instance) ? instance : stateText(instance)
+  return isUp(instance) || accepted.includes(instance.status) ? instance : stateText(instance)
 }
 
 const set = (gcp: Gcp, resource: ResourceIdentity, what: 'Labels' | 'Metadata' | 'Tags', body: object, context: CallContext) => {
@@ -26,10 +31,10 @@ const set = (gcp: Gcp, resource: ResourceIdentity, what: 'Labels' | 'Metadata' |
 export const relabel = async (
   gcp: Gcp,
   resource: ResourceIdentity,
-  { labels, nowMs }: RelabelRequest,
+  { labels, nowMs, evenIfStopped }: RelabelRequest,
   context: CallContext,
 ): Promise<RelabelOutcome> => {
-  const instance = await running(gcp, resource, context)
+  const instance = await running(gcp, resource, context, evenIfStopped ? ['TERMINATED', 'SUSPENDED'] : [])
   if (typeof instance === 'string') return { kind: 'ended', why: instance }
   if (!isDirect(instance.labels ?? {})) return { kind: 'replaced', why: `${resource.nativeId} is not a direct machine` }
   const body = { labels: { ...instance.labels, ...guardTags(labels, nowMs) }, labelFingerprint: instance.labelFingerprint }

@@ -10,7 +10,7 @@ export const relabelMachine = async (
   client: Client,
   scope: ScopeId,
   resource: ResourceIdentity,
-  { labels }: RelabelRequest,
+  { labels, evenIfStopped }: RelabelRequest,
   signal: AbortSignal,
 ): Promise<RelabelOutcome> => {
   const target = named(resource, scope)
@@ -24,7 +24,8 @@ export const relabelMachine = async (
       if (why !== null) return { kind: 'replaced', why }
       if (now.tags === null) return { kind: 'unknown', error: `cannot read the tags of ${id}` }
       if (!isDirect(now.tags)) return { kind: 'replaced', why: `${id} is not a direct machine` }
-      if (now.state !== 'running' && now.state !== 'pending') return { kind: 'ended', why: `${id} is ${now.state}` }
+      const isRetainable = evenIfStopped && now.state === 'stopped'
+      if (now.state !== 'running' && now.state !== 'pending' && !isRetainable) return { kind: 'ended', why: `${id} is ${now.state}` }
       client.cloud.addTags(id, labels)
       return { kind: 'moved' }
     })
