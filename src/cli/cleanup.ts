@@ -1,11 +1,16 @@
 /** `leasehold cleanup`: deletes expired direct boxes. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { type Command, Option } from 'commander'
 import { messageOf } from '../client/errors.ts'
+import type { CleanupInput } from '../engine/direct/cleanup.ts'
 import { counted } from '../lib/counted.ts'
 import type { Settings } from '../model/settings/config.ts'
 import { type CleanupReport, type CleanupRow, waitText } from '../model/direct/cleanup.ts'
+import { isNoteworthy } from '../model/direct/scheduled.ts'
+import { keepsFiles } from '../model/lease/stopped.ts'
 import { backupsIn, deleteExpiredBackups, expiredBackups } from '../store/rescued.ts'
-import { act, type Cli } from './support/cli.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { agrees } from './support/confirm.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
@@ -22,6 +27,12 @@ export const define = (command: Command, cli: Cli): void => {
         'A box without a matching claim on this machine is only reported, unless --adopt-expired is given. If a coordinator is configured, pass --direct.',
     )
     .option('--provider <provider>', 'only this provider (default: all providers used from this machine)')
+    .addOption(
+      new Option(
+        '--overdue',
+        'for a schedule: never ask, print nothing if there is nothing to do, leave boxes that still wait, and give a cloud machine with uncollected results a day',
+      ).conflicts(['forgetReset', 'due']),
+    )
     .option('--adopt-expired', 'also adopt and delete expired boxes that other machines created; on a fresh machine, add --provider')
     .option('--forget-reset', 'forget the boxes of a Docker Engine that was reset or replaced, without verifying their deletion')
     .addOption(new Option('--due <ids>', 'the background process of automatic cleanup').conflicts('dryRun').hideHelp())
@@ -33,14 +44,28 @@ export const define = (command: Command, cli: Cli): void => {
       positiveDuration,
     )
   withJson(withConnection(command))
-  examples(command, 'cleanup --dry-run', 'cleanup', 'cleanup --provider docker --json', 'cleanup --provider hetzner --adopt-expired')
+  examples(
+    command,
+    'cleanup --dry-run',
+    'cleanup',
+    'cleanup --overdue',
+    'cleanup --provider docker --json',
+    'cleanup --provider hetzner --adopt-expired',
+  )
   command.addHelpText(
     'after',
-    '\nExit codes:\n  1  a box could not be read or adopted, or does not match its claim\n  2  a coordinator is configured, and --direct is missing\n  5  a deletion was not verified in time\n  7  a deletion failed',
+    '\nExit codes:\n  1  a box could not be read or adopted, or does not match its claim; with --overdue --adopt-expired, also if a label needs review\n  2  a coordinator is configured, and --direct is missing; with --overdue, also if the data folder was never used\n  5  a deletion was not verified in time\n  7  a deletion failed',
   )
   act(command, async (flags) => {
-    const settings = await cli.settings(flags['due'] ? { ...flags, unapproved: 'skip' } : flags)
+    const isScheduled = flags['overdue'] === true
+    const settings = await cli.settings({
+      ...flags,
+      ...(flags['due'] ? { unapproved: 'skip' } : {}),
+      ...(isScheduled ? { unapproved: 'refuse' } : {}),
+    })
     if (!flags['direct']) refuseCoordinator(settings)
+    const isNewFolder = !existsSync(join(settings.data.value, 'direct', 'leasehold.db'))
+    if (isScheduled) checkSchedule(flags, settings, isNewFolder)
     const { direct } = await cli.direct(settings)
     if (typeof flags['due'] === 'string') {
       const rows = await direct.cleanDue(flags['due'].split(','), autoCleanupMs({ settings }) ?? Infinity)
@@ -49,23 +74,28 @@ export const define = (command: Command, cli: Cli): void => {
       return
     }
     const provider = flags['provider'] as string | undefined
-    if (provider === undefined) cleanBackups(cli, backupsIn(settings.data.value), flags['dryRun'] ? 'report' : 'delete')
-    const mustAsk = !flags['dryRun'] && !flags['yes']
+    const graceMs = autoCleanupMs({ settings })
+    const cleansBackups = provider === undefined && !(isScheduled && graceMs === null)
+    if (cleansBackups) cleanBackups(cli, backupsIn(settings.data.value), flags['dryRun'] ? 'report' : 'delete')
+    const mustAsk = !flags['dryRun'] && !flags['yes'] && !isScheduled
     const confirmed = mustAsk ? await confirmWaiting(cli, direct, provider) : undefined
+    const input: CleanupInput = {
+      mode: flags['dryRun'] ? 'report' : 'delete',
+      provider,
+      confirmed,
+      unclaimed: flags['adoptExpired'] ? 'adopt-expired' : 'report',
+      reset: flags['forgetReset'] ? 'forget' : 'report',
+      waitMs: (flags['waitTimeout'] as number | undefined) ?? proofMs,
+    }
     const report = await cli.waiting(
       flags,
       'Checking direct boxes',
-      direct.cleanup({
-        mode: flags['dryRun'] ? 'report' : 'delete',
-        provider,
-        confirmed,
-        unclaimed: flags['adoptExpired'] ? 'adopt-expired' : 'report',
-        reset: flags['forgetReset'] ? 'forget' : 'report',
-        waitMs: (flags['waitTimeout'] as number | undefined) ?? proofMs,
-      }),
+      isScheduled ? direct.cleanupOverdue(input, graceMs) : direct.cleanup(input),
     )
-    cli.exitCode = exitCodeOf(report)
-    cli.show(flags, report, () => report.decisions.map(lineOf).join(''))
+    const needsReview = isScheduled && input.unclaimed === 'adopt-expired' && report.decisions.some((row) => row.guessedLabel !== undefined)
+    cli.exitCode = exitCodeOf(report) || (needsReview ? exitCodes.failure : exitCodes.ok)
+    const shown = isScheduled ? report.decisions.filter(isNoteworthy) : report.decisions
+    cli.show(flags, report, () => shown.map(lineOf).join(''))
     if (report.expiredUnclaimed)
       cli.warn(
         `${counted(report.expiredUnclaimed, 'expired box has', 'expired boxes have')} no claim on this machine and may still be billed; ` +
@@ -77,7 +107,7 @@ export const define = (command: Command, cli: Cli): void => {
           `${cloudID} of lease ${leaseID} has expired and may be billed, but its label ${guessedLabel} may be meant to keep it. ` +
             'If a policy sets that label, list it in sweeps.policyLabels; otherwise ask its owner',
         )
-    if (flags['adoptExpired'] && flags['provider'] === undefined && report.decisions.length === 0)
+    if (flags['adoptExpired'] && provider === undefined && report.decisions.length === 0 && (!isScheduled || isNewFolder))
       cli.warn('only the providers used from this machine were checked; name a cloud with --provider')
     if (flags.json) return
     for (const problem of report.problems) cli.warn(problem)
@@ -90,8 +120,20 @@ export const define = (command: Command, cli: Cli): void => {
       const what = outcome === 'failed' ? 'failed' : 'is not verified yet'
       cli.warn(`deletion of ${leaseID} ${what}${error === null ? '' : `: ${error}`}. Its claim is kept, so the next cleanup retries`)
     }
-    cli.say(summaryOf(report))
+    if (!isScheduled || shown.length > 0) cli.say(summaryOf(report))
   })
+}
+
+/** Refuses a schedule that would succeed at every run without ever deleting anything. */
+const checkSchedule = (flags: Flags, { data }: Settings, isNewFolder: boolean): void => {
+  const provider = String(flags['provider'] as string | undefined)
+  if (flags['adoptExpired'] && keepsFiles({ provider }))
+    throw usageError(`--overdue adopts only cloud machines and pods: to adopt expired ${provider} boxes, omit --overdue`)
+  if (isNewFolder && !flags['adoptExpired'])
+    throw usageError(
+      `direct mode has never used the data folder ${data.value} (from ${data.origin}), so nothing was checked: ` +
+        'name the right one with --data, or on a fresh machine add --adopt-expired and --provider',
+    )
 }
 
 /** A failure is only a warning, because the boxes matter more. */

@@ -144,6 +144,18 @@ const callers = {
       [day, askForBox, afterWeek, all],
     ],
   },
+  '`cleanup --overdue`': {
+    mode: 'direct',
+    steps: [
+      [160, twice('cleanup --overdue', {}, () => expect.unreachable('it asked')), all, [...lasting, ...unsaved, 'unread']],
+      [day - 10, afterClient(twice('cleanup --overdue')), all, [...lasting, ...unsaved, 'unread']],
+      [20, twice('cleanup --overdue'), all, lasting],
+      [6 * day - 160, twice('cleanup --overdue'), all, lasting],
+      [50, twice('cleanup --overdue', { LEASEHOLD_AUTO_CLEANUP: 'off' }), all, lasting],
+      [0, twice('cleanup --overdue'), [...lasting, ...detachedOutput], lasting],
+      [day, twice('cleanup --overdue'), afterWeek, lasting],
+    ],
+  },
   "A coordinator's expiry": { mode: 'coordinator', steps: [[100, () => {}, blocked]] },
 }
 

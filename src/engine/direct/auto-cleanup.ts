@@ -83,6 +83,15 @@ export const expiredBoxes = async (runtime: DirectRuntime, graceMs: number | nul
   return boxes
 }
 
+/** The leases of all backends that automatic cleanup would take on now. */
+export const dueLeases = async (runtime: DirectRuntime, graceMs: number): Promise<LeaseRow[]> => {
+  const now = surelyReached(await timeOf(runtime))
+  const due: LeaseRow[] = []
+  for (const one of await expiredLeases(runtime, graceMs, now))
+    if (isAutomatic(one, now) && !(await isBlocked(runtime, one.lease.id))) due.push(one.lease)
+  return due
+}
+
 export interface DueOptions {
   /** The caller's `autoCleanup`. */
   graceMs: number

@@ -159,10 +159,10 @@ const list = async (runtime: DirectRuntime, { name, problem, ...place }: DirectP
 export const listDirect = async (
   runtime: DirectRuntime,
   only: string | undefined,
-  { backend, ...options }: { onlyLocal?: boolean; backend?: string } = {},
+  { wanted = () => true, ...options }: { onlyLocal?: boolean; wanted?: (place: DirectPlace) => boolean } = {},
 ): Promise<Listing[]> => {
   const all = await placesOf(runtime, only, options)
-  const places = all.filter(({ name }) => name === (backend ?? name))
+  const places = all.filter(wanted)
   const listings = await Promise.all(places.map((place) => list(runtime, place, all)))
   // Backends can share an account, and pages can repeat.
   const met = new Set<string>()

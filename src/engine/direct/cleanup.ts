@@ -5,7 +5,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
 import { forgetAdvice } from '../../model/account.ts'
-import { automaticAt, onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
+import { automaticAt, type DueFacts, notesOf, onlyIfStopped, withNotes } from '../../model/direct/auto-cleanup.ts'
 import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
 import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
 import {
@@ -20,10 +20,12 @@ import {
   type CleanupVerdict,
 } from '../../model/direct/cleanup.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
+import { waitForResults } from '../../model/direct/scheduled.ts'
 import { clockProblems, surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { stayFor } from '../../model/lease/stay.ts'
+import { keepsFiles } from '../../model/lease/stopped.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
@@ -35,9 +37,11 @@ import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { releaseLease } from '../leases/release.ts'
 import { adoptExpired, groupOf, leftBehind, type Unclaimed } from './adopt-expired.ts'
+import { isClaimedElsewhere } from './auto-cleanup.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { readBox } from './box.ts'
 import { dueFactsOf } from './due.ts'
+import { priceOf } from './machines.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
 import { resume } from './run-steps.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
@@ -59,6 +63,8 @@ import { manualSteps } from '../remove/remaining.ts'
 export interface CleanupInput {
   mode: 'report' | 'delete'
   provider?: string | undefined
+  /** A `schedule` cleans only cloud machines and pods, and gives those with uncollected results a day. Default: `user`. */
+  caller?: 'user' | 'schedule'
   /** What happens to expired boxes that have no claim on this machine. Default: `report`. */
   unclaimed?: 'report' | 'adopt-expired'
   /** What happens to the boxes of a Docker Engine that another has replaced. Default: `report`. */
@@ -161,6 +167,29 @@ const forget = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim, v
   return verdict
 }
 
+/** Null unless a schedule leaves the machine for its results. The first such report is recorded, because it starts the wait. */
+const postpone = async (
+  { runtime, listings, mode }: CleanupRun,
+  file: LockedClaim,
+  { record, due, now }: { record: LeaseRecord; due: DueFacts; now: number },
+  verdict: CleanupVerdict & Partial<CleanupRow>,
+): Promise<CleanupVerdict | null> => {
+  const listed = listings.flatMap(({ boxes }) => boxes).find(({ head }) => head.resource.immutableId === record.attempt.immutable_id)
+  const machine = {
+    ...due,
+    provider: record.lease.provider,
+    guard: verdict.guard ?? null,
+    isGoing: listed?.head.existence === 'going',
+    price: await priceOf(runtime, record),
+    isClaimedElsewhere: isClaimedElsewhere(runtime, file.leaseID),
+  }
+  const wait = waitForResults(verdict, machine, now)
+  if (wait === null) return null
+  const reportedAt = String(wait.reportedAt)
+  if (mode === 'delete' && notesOf(due.claim).reportedAt !== reportedAt) file.write(due.claim, withNotes(due.claim, { reportedAt }))
+  return { ...verdict, ...wait.verdict }
+}
+
 /** Null: the lease has nothing to report. */
 const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(CleanupVerdict & Partial<CleanupRow>) | null> => {
   const { runtime } = run
@@ -181,6 +210,8 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   const decided = claim === null ? verdictOf('never_made') : await classify(run, record, { claim, nowMs: now, stay })
   const verdict = run.graceMs === undefined ? decided : onlyIfStopped(decided)
   if (!changesSomething(verdict)) return verdict
+  const postponed = due && run.caller === 'schedule' ? await postpone(run, file, { record, due, now }, verdict) : null
+  if (postponed !== null) return postponed
   if (run.mode === 'report') return withIgnoredWait(verdict, due?.isBeingDeleted === false ? stayFor('automatic', due.stays, now) : null)
   try {
     if (claim && verdict.reason === 'engine_reset') return await forget(runtime, file, claim, verdict)
@@ -304,10 +335,11 @@ const adoptAndClean = (run: CleanupRun, expired: ReadonlyMap<CleanupRow, Unclaim
  */
 export const cleanupDirect = async (runtime: DirectRuntime, input: CleanupInput): Promise<CleanupReport> => {
   const files = runtime.claims.list()
-  const wanted = ({ provider }: { provider: string }): boolean => input.provider === undefined || provider === input.provider
+  const wanted = ({ provider }: { provider: string }): boolean =>
+    provider === (input.provider ?? provider) && !(input.caller === 'schedule' && keepsFiles({ provider }))
   const claimed = files.claims.filter((claim) => isDirectClaim(claim) && wanted(claim)).map((claim) => claim.leaseID)
   const recorded = (await unfinishedLeases(runtime)).filter(wanted).map((lease) => lease.id)
-  const listings = await listDirect(runtime, input.provider, { onlyLocal: input.unclaimed === 'adopt-expired' })
+  const listings = await listDirect(runtime, input.provider, { onlyLocal: input.unclaimed === 'adopt-expired', wanted })
   const run: CleanupRun = { ...input, runtime, listings, claims: new Map(files.claims.map((claim) => [claim.leaseID, claim])) }
   const rows = (await eachBounded([...new Set([...claimed, ...recorded])], atOnce, (leaseID) => cleanOne(run, leaseID))).flat()
   rows.push(...(await unrecordedBoxes(run, rows)))
@@ -333,10 +365,15 @@ export const cleanupDirect = async (runtime: DirectRuntime, input: CleanupInput)
 }
 
 /** Automatic cleanup of some leases of one backend. Each is checked again under its lock. */
-export const cleanDue = async (runtime: DirectRuntime, leaseIDs: readonly string[], graceMs: number): Promise<CleanupRow[]> => {
+export const cleanDue = async (
+  runtime: DirectRuntime,
+  leaseIDs: readonly string[],
+  graceMs: number,
+  { mode, waitMs }: Pick<CleanupInput, 'mode' | 'waitMs'> = { mode: 'delete', waitMs: 30_000 },
+): Promise<CleanupRow[]> => {
   const claims = new Map(runtime.claims.list().claims.map((claim) => [claim.leaseID, claim]))
   const { lease } = await loadRecord(runtime, leaseIDs[0] ?? '')
-  const listings = await listDirect(runtime, lease.provider, { backend: lease.backend })
-  const run: CleanupRun = { mode: 'delete', waitMs: 30_000, runtime, claims, listings, graceMs }
+  const listings = await listDirect(runtime, lease.provider, { wanted: ({ name }) => name === lease.backend })
+  const run: CleanupRun = { mode, waitMs, runtime, claims, listings, graceMs }
   return (await eachBounded(leaseIDs, atOnce, (leaseID) => cleanOne(run, leaseID))).flat()
 }

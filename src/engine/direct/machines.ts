@@ -19,7 +19,7 @@ import { deletionBlock, loadRecord, unfinishedLeases, type LeaseRecord } from '.
 import { timeOf, type DirectRuntime } from './runtime.ts'
 
 /** Direct mode has no background task that prices machines, so the configured price is saved here for the lists and totals. */
-const priceOf = async ({ context }: DirectRuntime, { attempt, config }: LeaseRecord): Promise<Price | null> => {
+export const priceOf = async ({ context }: DirectRuntime, { attempt, config }: LeaseRecord): Promise<Price | null> => {
   const stored = storedPrice(attempt)
   const price = stored ?? tablePrice(config, placementOf(attempt).choice)
   if (stored === null && price !== null) await context.store.write((tx) => savePrice(tx, [attempt.id], price, null))

@@ -7,6 +7,7 @@ import { expiredBoxes, markReported, takeDue } from '../../engine/direct/auto-cl
 import { cleanupDirect, cleanDue } from '../../engine/direct/cleanup.ts'
 import { createDirect } from '../../engine/direct/create.ts'
 import { doctorDirect } from '../../engine/direct/doctor.ts'
+import { cleanupOverdue } from '../../engine/direct/overdue.ts'
 import { openRuntime, withClaim } from '../../engine/direct/runtime.ts'
 import { dataEndDirect } from '../../engine/direct/view.ts'
 import { heartbeatDirect } from '../../engine/direct/heartbeat.ts'
@@ -131,6 +132,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
       touch: (leaseID, input) => answer(heartbeatDirect(runtime, leaseID, input)),
       lockRun: (leaseID, kind) => answer(withClaim(runtime, leaseID, (file) => file.lockRun(kind))),
       cleanup: (input) => answer(cleanupDirect(runtime, input)),
+      cleanupOverdue: (input, graceMs) => answer(cleanupOverdue(runtime, input, graceMs)),
       async cleanBeside(request, options, say) {
         try {
           deleteExpiredBackups(backupsIn(data))

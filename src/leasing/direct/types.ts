@@ -29,6 +29,8 @@ export interface Direct {
   /** Counts this caller as using the box until the result is called. */
   lockRun(leaseID: string, kind: RunKind): Promise<() => void>
   cleanup(input: CleanupInput): Promise<CleanupReport>
+  /** @param graceMs the caller's `autoCleanup`; null if that is off */
+  cleanupOverdue(input: CleanupInput, graceMs: number | null): Promise<CleanupReport>
   /** Starts automatic cleanup on the request's backend, if anything is due. `say` is called when the session ends. */
   cleanBeside(request: DirectInput, options: DueOptions, say: (line: string) => void): Promise<void>
   markReported(leaseID: string): Promise<void>

@@ -21,8 +21,9 @@ export interface SettingFlags extends Partial<Record<SettingName, string | undef
 /**
  * What a command does with a file in the working directory that has no approval.
  * `use` and `approve` are for commands that a user starts on purpose with that file. `skip` does not read even an approved one.
+ * `refuse` fails where `ask` would ask.
  */
-export type Unapproved = 'ask' | 'ignore' | 'use' | 'approve' | 'skip'
+export type Unapproved = 'ask' | 'refuse' | 'ignore' | 'use' | 'approve' | 'skip'
 
 /** Resolves links in the part of the path that exists. */
 const realPath = (path: string): string =>
@@ -139,7 +140,9 @@ const chooseSettings = async (caller: Prompter, { config, direct, ...flags }: Se
   }
   const { settings, keys } = approvable(file, io)
   const request = `${path} sets these keys: ${keys.map((name) => describe(name, settings)).join(', ')}`
-  await askApproval(caller, approval, { request, trustFlag, ignoreFlag: `--config ${findOwn() ?? '/dev/null'}` })
+  const { ask: _, ...withoutTerminal } = io
+  const prompter = unapproved === 'refuse' ? { ...caller, io: withoutTerminal } : caller
+  await askApproval(prompter, approval, { request, trustFlag, ignoreFlag: `--config ${findOwn() ?? '/dev/null'}` })
   return wanted
 }
 

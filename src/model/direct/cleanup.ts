@@ -230,6 +230,8 @@ export interface CleanupRow extends CleanupVerdict {
   error: string | null
   /** Set if this cleanup adopted the box. */
   adopted?: true
+  /** With `--overdue`: the ISO time until which an expired cloud machine stays for its results. */
+  waitsUntil?: string
 }
 
 export interface CleanupReport {

@@ -90,12 +90,14 @@ const deleters = {
   cleanup: ['kept', 'in_use', 'open', 'unsaved_results'],
   /** Automatic cleanup. A box that it may delete is overdue. */
   automatic: ['kept', 'in_use', 'open', 'unsaved_results', 'detached', 'output', 'waiting'],
+  /** `cleanup --overdue`, for a cloud machine that `cleanup` would delete. `waitForResults` gives it a day for these. */
+  scheduled: ['unsaved_results', 'detached'],
 } satisfies Record<string, StayReason[]>
 export type Deleter = keyof typeof deleters
 
 export const obeys = (deleter: Deleter, reason: StayReason): boolean => deleters[deleter].some((one) => one === reason)
 
-/** The reasons that stop a `stop --reuse`. They count also after their end, because the user is there to decide. */
+/** Includes the reasons that have ended, for a deleter that does not go by their ends, such as `stop --reuse`. */
 export const reasonsFor = (deleter: Deleter, stays: readonly Stay[]): StayReason[] =>
   stays.map(({ reason }) => reason).filter((reason) => obeys(deleter, reason))
 

@@ -1,0 +1,109 @@
+/** `cleanup --overdue`. `deleters.test.ts` crosses it with every reason for a box to stay. */
+import { existsSync, writeFileSync } from 'node:fs'
+import { expect, it } from 'vitest'
+import { openCloud } from '../../src/providers/simulated/cloud.ts'
+import { detachedRecord } from '../../src/store/detached.ts'
+import { openComputer } from './world.ts'
+
+const day = 24 * 60
+const silent = { status: 0, out: '', err: '' }
+
+const onCloud = async () => {
+  const computer = await openComputer('direct', { provider: 'simulated' })
+  const atCloud = (work) => {
+    const cloud = openCloud(`${computer.root}/simulated.db`)
+    try {
+      return work(cloud)
+    } finally {
+      cloud.close()
+    }
+  }
+  const withOutput = async () => {
+    const lease = await computer.json('warmup')
+    detachedRecord(computer.claims.privateFiles(lease.id).folder).write({ id: 'one', state: 'unread' })
+    return lease
+  }
+  const left = async () => (await computer.json('list')).filter(({ cleanup }) => cleanup.state !== 'gone').length
+  return { ...computer, atCloud, withOutput, left }
+}
+
+it('prints nothing until it deletes a machine', async () => {
+  const { cli, ok, pass } = await onCloud()
+  await ok('warmup')
+  expect(await cli('cleanup --overdue')).toMatchObject(silent)
+  await pass(40)
+  expect((await ok('cleanup --overdue --dry-run')).err).toContain('1 to delete')
+  expect((await ok('cleanup --overdue')).err).toContain('1 of 1 deletions verified')
+  expect(await cli('cleanup --overdue')).toMatchObject(silent)
+})
+
+it('gives results a day from its first report, however late that is, and a dry run does not start the day', async () => {
+  const { ok, json, pass, withOutput, left } = await onCloud()
+  await ok('backend update boxes --set prices={"default":0.5} --set currency=EUR')
+  await withOutput()
+  await pass(3 * day)
+  await ok('cleanup --overdue --dry-run')
+  await pass(2 * day)
+  const [{ waitsUntil }] = (await json('cleanup --overdue')).decisions
+  await pass(day - 5)
+  expect((await ok('cleanup --overdue')).out).toMatch(
+    new RegExp(`billed until ${waitsUntil}.* 0.50* EUR/h; "leasehold stop lh_\\w+ --retain"`),
+  )
+  await pass(10)
+  await ok('cleanup --overdue')
+  expect(await left()).toBe(0)
+})
+
+it.each(['running', 'stopped'])('keeps a %s machine whose owner follows its advice', async (state) => {
+  const { ok, cli, pass, follow, withOutput, atCloud, left } = await onCloud()
+  const { id, cloudID } = await withOutput()
+  if (state === 'stopped') atCloud((cloud) => cloud.stop(cloudID))
+  await pass(40)
+  expect(await follow(await ok('cleanup --overdue', 'b'), 'b')).toBe('stop')
+  await pass(2 * day)
+  expect(await cli('cleanup --overdue')).toMatchObject(silent)
+  expect(atCloud((cloud) => cloud.get(cloudID).tags.keep)).toBe('true')
+  await ok(`stop ${id}`, 'b')
+  expect(await left()).toBe(0)
+})
+
+it('does not wait for the results of a machine that has ended', async () => {
+  const { cli, pass, withOutput, atCloud } = await onCloud()
+  const { cloudID } = await withOutput()
+  atCloud((cloud) => cloud.end(cloudID))
+  await pass(100)
+  expect(JSON.parse((await cli('cleanup --overdue --json')).out).decisions).toMatchObject([{ reason: 'gone' }])
+})
+
+it('leaves a box whose owner had set autoCleanup to off', async () => {
+  const { ok, json, pass } = await openComputer('direct', { provider: 'process' })
+  await ok('warmup --slug off', 'a', { LEASEHOLD_AUTO_CLEANUP: 'off' })
+  await ok('warmup --slug plain')
+  await pass(30 * day)
+  expect((await json('cleanup --overdue --adopt-expired')).decisions).toMatchObject([{ slug: 'plain', outcome: 'gone' }])
+})
+
+it('refuses a data folder that was never used, and a file that needs approval', async () => {
+  const { cli, root } = await onCloud()
+  expect(await cli(`cleanup --overdue --data ${root}/typo`)).toMatchObject({ status: 2, err: expect.stringContaining('never used') })
+  expect(existsSync(`${root}/typo`)).toBe(false)
+  expect(await cli(`cleanup --overdue --data ${root}/fresh --adopt-expired --provider simulated`)).toMatchObject(silent)
+  writeFileSync(`${root}/a/leasehold.yml`, 'autoCleanup: 1s\n')
+  const refused = await cli('cleanup --overdue', 'a', {}, async () => 'y')
+  expect(refused).toMatchObject({ status: 2, err: expect.stringContaining('needs approval') })
+})
+
+it('exits 1 if it leaves an unclaimed machine for a label that needs review', async () => {
+  const { cli, json, atCloud, root, ok } = await onCloud()
+  const { cloudID } = await json('warmup')
+  atCloud((cloud) => cloud.addTags(cloudID, { retention: '30d' }))
+  atCloud((cloud) => cloud.addTags(cloudID, { expires_at: String(Math.floor(Date.now() / 1000) - 60) }))
+  const elsewhere = `--data ${root}/ci`
+  await ok(`backend add boxes --provider simulated --set path=${root}/simulated.db ${elsewhere}`)
+  expect(await cli(`cleanup --overdue --adopt-expired ${elsewhere}`)).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('retention=30d'),
+  })
+  await ok(`cleanup --overdue ${elsewhere}`)
+  await ok(`cleanup --adopt-expired ${elsewhere}`)
+})
