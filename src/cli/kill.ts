@@ -1,9 +1,12 @@
 /** `leasehold kill ID`: stops the lease's detached command. */
 import type { Command } from 'commander'
 import { recordEnd, stopDetached } from '../box/detached/index.ts'
+import { type DetachedResult, readStoppedDetached } from '../box/detached/stopped.ts'
+import type { LeaseView } from '../model/wire/index.ts'
 import { noDetachedCommand, useBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
-import { act, type Cli } from './support/cli.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
+import { CliError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
@@ -16,16 +19,41 @@ export const define = (command: Command, cli: Cli): void => {
   withJson(withConnection(withConnectTimeout(command)))
   examples(command, 'kill brave-otter')
   act(command, (flags, id = '') =>
-    useBox(cli, flags, id, 'read', async ({ context, connection, signal }) => {
-      const { killed, detached } = await stopDetached(context, connection, signal)
-      if (detached === null) return noDetachedCommand(connection.lease)
-      await recordEnd(context, connection, detached, signal)
-      const { program, job = null, ended } = detached
-      const status = ended ? `exit status ${ended.exitStatus}` : 'no exit status'
-      const result = { leaseID: connection.lease.id, program, job, killed, exitStatus: ended?.exitStatus ?? null }
-      cli.show(flags, result, () =>
-        killed ? `Stopped ${job ?? program} (${status}).\n` : `${job ?? program} had already ended (${status}).\n`,
-      )
-    }),
+    useBox(
+      cli,
+      flags,
+      id,
+      'read',
+      async ({ context, connection, signal }) => {
+        const { killed, detached } = await stopDetached(context, connection, signal)
+        if (detached === null) return noDetachedCommand(connection.lease)
+        await recordEnd(context, connection, detached, signal)
+        showOutcome(cli, flags, connection.lease, detached, killed ? 'killed' : 'ended')
+      },
+      async ({ lease }, access, signal) => {
+        const detached = (await readStoppedDetached(lease, access, signal)) ?? noDetachedCommand(lease)
+        if (detached.isRunning)
+          throw new CliError(`lease ${lease.id} has expired, so its command cannot be signalled; it ends when the box stops`)
+        showOutcome(cli, flags, lease, detached, 'box-stopped')
+      },
+    ),
   )
+}
+
+const showOutcome = (
+  cli: Cli,
+  flags: Flags,
+  lease: LeaseView,
+  { program, job, ended }: DetachedResult,
+  outcome: 'killed' | 'ended' | 'box-stopped',
+): void => {
+  const name = job ?? program
+  const status = ended ? `exit status ${ended.exitStatus}` : 'no exit status'
+  const texts = {
+    killed: `Stopped ${name} (${status}).`,
+    ended: `${name} had already ended (${status}). Processes that left its session, such as a daemon, are not ended.`,
+    'box-stopped': `${name} had already ended (${status}), and its box has stopped.`,
+  }
+  const result = { leaseID: lease.id, program, job: job ?? null, killed: outcome === 'killed', exitStatus: ended?.exitStatus ?? null }
+  cli.show(flags, result, () => `${texts[outcome]}\n`)
 }

@@ -5,6 +5,7 @@ import type { Command } from 'commander'
 import { outputReader, readExisting, warnOfGaps } from '../box/detached/follow.ts'
 import { recordEnd } from '../box/detached/index.ts'
 import { inspectDetached, subfolderOf } from '../box/detached/inspect.ts'
+import { findOpenDownloads } from '../box/detached/open-files.ts'
 import { noteRead } from '../box/detached/record.ts'
 import { type DetachedResult, readStoppedDetached } from '../box/detached/stopped.ts'
 import { defaultConnectMs } from '../box/login.ts'
@@ -121,7 +122,7 @@ const reportState = (
   cli: Cli,
   flags: Flags,
   lease: LeaseView,
-  { program, job, state, ended, filesReplaced }: DetachedResult,
+  { program, job, state, isRunning, ended, filesReplaced }: DetachedResult,
   whyLost: string,
 ): void => {
   if (filesReplaced) cli.warn(replacedWarning)
@@ -132,7 +133,9 @@ const reportState = (
   if (state === 'lost') return cli.warn(lost)
   if (flags['follow']) cli.exitCode = ended?.exitStatus ?? exitCodes.runFailed
   if (flags['quiet'] || flags.json) return
-  cli.say(ended ? `${name} exited with status ${ended.exitStatus} after ${formatDuration(ended.durationMs)}` : `${name} is still running`)
+  if (!ended) return cli.say(`${name} is still running`)
+  const left = isRunning ? ', but a process that it started is still running' : ''
+  cli.say(`${name} exited with status ${ended.exitStatus} after ${formatDuration(ended.durationMs)}${left}`)
 }
 
 const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }: UsedBox): Promise<DetachedResult> => {
@@ -147,7 +150,7 @@ const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }
     await print(cli, flags, part.output)
   }
   await recordEnd(context, connection, part, signal)
-  if (part.state !== 'running') noteRead(context, lease, part.id)
+  noteRead(context, lease, part)
   reportState(cli, flags, lease, part, part.wasRestarted ? 'the box was restarted' : 'the process that watched it has ended')
   return part
 }
@@ -157,6 +160,7 @@ const runningJob = (cli: Cli, flags: Flags, box: UsedBox): JobBox => ({
   signal: box.signal,
   follow: () => printLogs(cli, flags, box).finally(flags['follow'] ? warnBeforeTtl(box.handle) : undefined),
   inspect: () => inspectDetached(box.connection, box.signal),
+  findOpen: (wanted) => findOpenDownloads(box.connection, wanted, box.signal),
   source: (subfolder) => runningSource(box.connection, subfolder, box.signal),
 })
 
@@ -173,8 +177,8 @@ const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: A
     async follow() {
       await printExisting(cli, flags, lease, part)
       warnOfGaps(holder.reporter, part)
-      if (part.state !== 'running') noteRead(holder, lease, part.id)
-      else if (flags['follow'])
+      noteRead(holder, lease, part)
+      if (part.isRunning && flags['follow'])
         throw new CliError(`lease ${lease.id} has expired, so its command cannot be followed; it may still be running`)
       reportState(cli, flags, lease, part, 'the box stopped before it ended')
       return part
@@ -188,6 +192,7 @@ const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: A
         beganAt: '',
         overwritten: part.overwritten,
       }),
+    findOpen: () => Promise.resolve([]),
     source: (subfolder) => ({
       box: { lease, access },
       subfolder,

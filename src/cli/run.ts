@@ -5,12 +5,12 @@ import { checkSync, type SyncOptions } from '../box/transfer/sync-options.ts'
 import { newDownloadFolder } from '../box/tree/pairing.ts'
 import { ApiError } from '../client/errors.ts'
 import { hasEnded } from '../client/leases.ts'
-import { leaveIdle } from '../leasing/handle.ts'
+import { attachLease, leaveIdle } from '../leasing/handle.ts'
 import type { Holder } from '../leasing/holder.ts'
 import { reportMode } from '../leasing/mode.ts'
 import { detachInBox, type PrepareOptions, runInBox, type RunResult, syncBackOnly } from '../leasing/run/index.ts'
 import { wakeIfExpired } from '../leasing/stopped.ts'
-import { reportEarlierEdits } from '../leasing/unreturned.ts'
+import { fetchAdvice, reportEarlierEdits } from '../leasing/unreturned.ts'
 import type { Refused } from '../leasing/use.ts'
 import { withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
@@ -65,7 +65,7 @@ export const define = (command: Command, cli: Cli): void => {
     'run --sync-back -- npx prettier --write .',
     'run --detach --ttl 4h --sync -- make soak',
     'run --id brave-otter --timeout 20m -- make bench',
-    'run --id brave-otter --detach --replace --sync -- npm start',
+    'run --id brave-otter --detach --replace --job dev',
     'run --fleet ci -- make test',
     'run --provider docker --image node:24 --sync --env CI=true --download coverage -- npm test',
     'run --sync-git --download "reports/**/*.xml" -- make check',
@@ -122,14 +122,22 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
       cli.say(`"${first}" ran as a program; for the job of that name, use "leasehold run --job ${first}"`)
     return status
   } catch (error) {
-    // The error advises a new run, whose sync would replace the edits of an unfinished --sync-back.
-    if (options.sync && error instanceof ApiError && error.code === 'lease_expired') await reportEarlierEdits(holder)
+    if (options.sync && error instanceof ApiError && error.code === 'lease_expired')
+      return ownFailure(await adviseAfterExpiry(holder, options, error))
     if (!(error instanceof Interrupted)) return ownFailure(error)
     cli.say(interruptedText(error.signal))
     return signalStatus(error.signal)
   } finally {
     interrupts.close()
   }
+}
+
+/** The error advises a new run, whose sync would replace the edits that a `--sync-back` is to bring. @returns the error to report */
+const adviseAfterExpiry = async (holder: Holder, { id, sync }: RunOptions, error: ApiError): Promise<Error> => {
+  await reportEarlierEdits(holder)
+  const handle = id !== undefined && sync?.back ? await attachLease(holder, id).catch(() => null) : null
+  if (!handle?.lease.expired?.wakes) return error
+  return new CliError(`lease ${handle.lease.id} has expired, and --id does not start its box again. ${fetchAdvice(holder, handle.lease)}`)
 }
 
 /** The id of the lease that has the reuse name. No box is created. */

@@ -1,11 +1,12 @@
 /** Saves the files of a detached command, and gathers the facts that decide what becomes of its lease. */
 import { type Inspection, leftRunningWarning } from '../box/detached/inspect.ts'
+import { type OpenFile, openFilesText } from '../box/detached/open-files.ts'
+import { findIncomplete } from '../box/detached/overwritten.ts'
+import { noteRead } from '../box/detached/record.ts'
 import type { DetachedResult } from '../box/detached/stopped.ts'
 import { BoxError } from '../box/errors.ts'
 import { getLease } from '../box/lease/get.ts'
-import { someOf } from '../box/transfer/report.ts'
 import { callersCheckout } from '../box/tree/pairing.ts'
-import { copyUnsavedAdvice } from '../box/tree/unsaved-edits.ts'
 import { isCopiedWith, unsavedOf } from '../box/unsaved.ts'
 import { decideEnd, type EndFacts, type EndOfUse } from '../model/lease/end-of-use.ts'
 import { pathsToDownload, type Unsaved } from '../model/repo/unsaved.ts'
@@ -24,6 +25,8 @@ export interface JobBox {
   /** Prints the output until the command has ended. @throws if its end is not on record */
   follow(): Promise<DetachedResult>
   inspect(): Promise<Inspection>
+  /** The files that are open for writing, among those that a download would bring. */
+  findOpen(wanted: { subfolder: string; paths: readonly string[] }): Promise<OpenFile[]>
   source(subfolder: string): DownloadSource
 }
 
@@ -32,6 +35,8 @@ export interface Collected {
   downloaded: Downloaded
   /** The job's processes that still ran when the download began. */
   leftRunning: string[]
+  /** The downloaded files that were open for writing just before or after the download. */
+  open: OpenFile[]
 }
 
 const requireSameJob = async (box: JobBox, job: DetachedResult): Promise<Inspection> => {
@@ -46,7 +51,7 @@ export const thenDelete = ({ id, reuse }: LeaseView): string =>
 
 /** The paths count as unsaved from the start, so that neither a killed client nor a second one loses them. */
 export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'missing'> | null): Promise<Collected> => {
-  if (wanted === null) return { job: await box.follow(), downloaded: { state: 'not-wanted' }, leftRunning: [] }
+  if (wanted === null) return { job: await box.follow(), downloaded: { state: 'not-wanted' }, leftRunning: [], open: [] }
   const { holder, lease } = box.handle
   const { subfolder } = await box.inspect()
   // This keeps a sync from replacing the job's files between its end and the download.
@@ -56,22 +61,29 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
   try {
     const job = await box.follow()
     const { overwritten, leftRunning, beganAt } = await requireSameJob(box, job)
-    if (leftRunning.length > 0) holder.reporter.warn(leftRunningWarning(job.job ?? job.program, leftRunning))
+    const name = job.job ?? job.program
+    if (leftRunning.length > 0) holder.reporter.warn(leftRunningWarning(name, leftRunning))
+    const findOpen = (): Promise<OpenFile[]> => box.findOpen({ subfolder, paths: wanted.paths })
+    const openBefore = await findOpen()
     const missing = job.ended?.exitStatus === 0 ? 'fail' : 'name-absent'
     const source = { ...box.source(subfolder), since: beganAt }
     const downloaded = await downloadResults(holder, source, { ...wanted, missing })
     const { downloads, absent = [] } = downloadLeftovers(downloaded, wanted.paths)
     unsaved = downloads.length === 0 ? null : { kind: 'download', paths: below(subfolder, downloads), absent: below(subfolder, absent) }
     const isWanted = isCopiedWith(holder, source.box, below(subfolder, wanted.paths))
-    const stale = overwritten.filter(({ path }) => isWanted(path))
-    if (stale.length === 0) return { job, downloaded, leftRunning }
-    const archives = [...new Set(stale.map(({ archive }) => archive))]
-    unsaved = { kind: 'download', paths: [...below(subfolder, downloads), ...archives], absent: below(subfolder, absent) }
-    throw new BoxError(
-      'transfer_failed',
-      `a sync replaced ${someOf([...new Set(stale.map(({ path }) => path))])} after the command began, so the download may have the synced version. ` +
-        `The box has archives of the earlier files. ${copyUnsavedAdvice(lease.id, archives)}${thenDelete(lease)}`,
+    const incomplete = findIncomplete(
+      lease.id,
+      name,
+      overwritten.filter(({ path }) => isWanted(path)),
     )
+    if (incomplete) {
+      const paths = [...below(subfolder, downloads), ...incomplete.archives]
+      if (paths.length > 0) unsaved = { kind: 'download', paths, absent: below(subfolder, absent) }
+      throw new BoxError('transfer_failed', `${incomplete.why}${incomplete.archives.length > 0 ? thenDelete(lease) : ''}`)
+    }
+    const open = downloaded.state === 'saved' && openBefore.length === 0 ? await findOpen() : openBefore
+    if (open.length > 0 && leftRunning.length === 0) holder.reporter.warn(`${openFilesText(open)}, so the download may be incomplete`)
+    return { job, downloaded, leftRunning, open }
   } finally {
     entry?.close(unsaved)
   }
@@ -89,10 +101,12 @@ const readBoxState = async (box: JobBox, collected: Collected): Promise<BoxState
   const { holder, lease } = box.handle
   if (usability(box.handle) === 'retained') return { box: 'retained', leftRunning: [] }
   if (await isHeld(holder, lease.id)) return { box: 'held', leftRunning: [] }
-  if (collected.leftRunning.length > 0) return { box: 'busy', leftRunning: collected.leftRunning }
+  if (collected.leftRunning.length + collected.open.length > 0) return { box: 'busy', leftRunning: collected.leftRunning }
   const record = unsavedOf(holder, lease)
   const isSavingElsewhere = (await record.abandoned()).length < record.list().length
   const { hasOtherRun, leftRunning } = await requireSameJob(box, collected.job)
+  // The job's last process may have ended since its output was read.
+  noteRead(holder, lease, { id: collected.job.id, isRunning: leftRunning.length > 0 })
   const isStartingAnother = holder.claims.resultFacts(lease.id).detached === 'unread'
   const isBusy = hasOtherRun || isStartingAnother || isSavingElsewhere || leftRunning.length > 0
   return { box: isBusy ? 'busy' : 'usable', leftRunning }

@@ -78,6 +78,13 @@ export interface BoxProcess {
   kill(options?: Abortable): Promise<Exit>
 }
 
+export interface DetachOptions extends Pick<SpawnOptions, 'env' | 'signal'> {
+  /** Stops a detached command that is still running. */
+  replace?: boolean
+  /** Declares a server, so a `sync` leaves only the files that are open for writing. Otherwise it is a job, whose changed files stay. */
+  server?: boolean
+}
+
 export interface DetachedLog extends Pick<Exit, 'filesReplaced'> {
   /** `lost`: it no longer runs but left no status, as after a restart of the box. */
   state: 'running' | 'ended' | 'lost'
@@ -98,6 +105,11 @@ export interface SyncOptions extends Abortable {
   env?: Readonly<Record<string, string>>
   /** Runs that command in a `process` box without a stored approval. */
   trust?: boolean
+}
+
+export interface SyncResult {
+  /** The files that still differ in the box, because a running command may be writing them. Relative to the root of the work tree. */
+  left: string[]
 }
 
 /** Paths are relative to the root of the work tree. */
@@ -140,7 +152,7 @@ export interface Box extends AsyncDisposable {
   /** Like `exec`, with streams. */
   spawn(command: readonly string[], options?: SpawnOptions): Promise<BoxProcess>
   /** Starts the lease's one detached command, which outlives `detach()`. The lease then lives until its TTL or its release. */
-  startDetached(command: readonly string[], options?: Pick<SpawnOptions, 'env' | 'signal'> & { replace?: boolean }): Promise<void>
+  startDetached(command: readonly string[], options?: DetachOptions): Promise<void>
   /** Null if no command was detached in this lease. */
   logs(options?: Abortable): Promise<DetachedLog | null>
   /** Terminates the detached command's process group, and returns whether it was running. */
@@ -150,8 +162,11 @@ export interface Box extends AsyncDisposable {
   /** Creates the file's folders, and replaces it atomically where that is possible. `inPlace` keeps its inode, for file watchers. */
   writeFile(path: string, content: string | Uint8Array, options?: Abortable & { inPlace?: boolean }): Promise<void>
   /** Sends the git work tree that contains `folder`, and installs its dependencies. The folder's copy becomes the working folder. */
-  sync(folder?: string, options?: SyncOptions): Promise<void>
-  /** Applies the box's edits to the work tree that contains `folder`: by default that of the last `sync`, or the current one. */
+  sync(folder?: string, options?: SyncOptions): Promise<SyncResult>
+  /**
+   * Applies the box's edits to the work tree that contains `folder`: by default that of the last `sync`, or the current one.
+   * If a sync has replaced files of a job that has ended, the first call applies the other edits and then fails with `transfer_failed`.
+   */
   syncBack(options?: Abortable & { folder?: string }): Promise<SyncBackResult>
   /** Copies a local file or folder into a folder of the box. */
   upload(source: string, folder?: string, options?: Abortable): Promise<void>

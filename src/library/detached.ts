@@ -8,11 +8,13 @@ import type { Use } from './use.ts'
 
 export const detachedOf = (use: Use): Pick<Box, 'startDetached' | 'logs' | 'killDetached'> => ({
   async startDetached(command, options = {}) {
-    checkKeys(options, ['env', 'replace', 'signal'])
-    checkFlags(options, 'replace')
+    checkKeys(options, ['env', 'replace', 'server', 'signal'])
+    checkFlags(options, 'replace', 'server')
+    const purpose = { role: options.server ? 'server' : 'job', downloads: [] } as const
     const start = { words: checkWords(command), variables: { ...use.variables, ...checkVariables(options.env) }, subfolder: use.subfolder }
     await use.call(options.signal, 'start_failed', async (signal) => {
-      await replaceDetached(use.context, use.connection, { ...start, ifRunning: options.replace ? 'replace' : 'fail', signal })
+      const ifRunning = options.replace ? 'replace' : 'fail'
+      await replaceDetached(use.context, use.connection, { ...start, purpose, ifRunning, signal }).finally(() => use.edits.expectJob())
       await use.handle.keepUntilTtl()
     })
   },
@@ -21,7 +23,7 @@ export const detachedOf = (use: Use): Pick<Box, 'startDetached' | 'logs' | 'kill
     return await use.call(options.signal, 'transfer_failed', async (signal) => {
       const detached = await readExisting(outputReader(use.context, use.connection, { signal, patienceMs: 0 }))
       await recordEnd(use.context, use.connection, detached, signal)
-      if (detached && detached.state !== 'running') noteRead(use.context, use.connection.lease, detached.id)
+      if (detached) noteRead(use.context, use.connection.lease, detached)
       return (
         detached && {
           state: detached.state,

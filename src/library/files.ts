@@ -6,6 +6,7 @@ import { BoxError, invalidInput } from '../box/errors.ts'
 import { restoreIdleTimeout } from '../box/idle-timeout.ts'
 import { type Copied, type Copy, copyIn, copyOut } from '../box/transfer/copy.ts'
 import { readBoxFile } from '../box/transfer/read-file.ts'
+import { returnedText } from '../box/transfer/report.ts'
 import { writeBoxFile } from '../box/transfer/write-file.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { stateFolder } from '../box/tree/box-list.ts'
@@ -18,7 +19,7 @@ import { readRepoFile } from '../leasing/repo/file.ts'
 import { installApproval, isApproved } from '../leasing/settings/approvals.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import type { RepoOptions } from '../model/repo/defaults.ts'
-import type { Abortable, Box, SyncOptions } from './api.ts'
+import type { Abortable, Box, SyncOptions, SyncResult } from './api.ts'
 import { checkBytes, checkFlags, checkKeys, checkNumber, checkPath, checkSyncOptions, checkVariables } from './checks.ts'
 import { trackDownload } from './downloads.ts'
 import type { Use } from './use.ts'
@@ -45,14 +46,14 @@ const readDefaults = async ({ context }: Use, folder: string): Promise<{ file: s
   return { file, defaults: file === null ? {} : (await readRepoFile(file)).defaults }
 }
 
-const sync = async (use: Use, given: string, options: SyncOptions): Promise<void> => {
+const sync = async (use: Use, given: string, options: SyncOptions): Promise<SyncResult> => {
   checkSyncOptions(options)
   const { connection } = use
   const folder = resolve(checkPath('the folder', given))
   if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) throw invalidInput(`${folder} is not a folder on this machine`)
   const variables = checkVariables(options.env)
   const isLocal = isProcessBox(connection.access)
-  await use.call(options.signal, 'sync_failed', async (signal) => {
+  return await use.call(options.signal, 'sync_failed', async (signal) => {
     const { file, defaults } = await readDefaults(use, folder)
     const install = options.install !== false && defaults.install
     if (file !== null && install && isLocal && !options.trust && !isApproved(use.io, installApproval(file, install)))
@@ -65,17 +66,20 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<void
     const git = options.git ?? defaults.sync === 'git'
     const settings = { git, excludes, limitBytes: defaults.syncLimit }
     use.variables = { ...gitVariables(connection, git), ...use.variables }
-    const { subfolder, record } = await prepareTree(use.handle, connection, {
+    const { subfolder, record, recordEdits } = await prepareTree(use.handle, connection, {
       folder,
       sync: settings,
       install: install || undefined,
       variables: { ...use.variables, ...variables },
+      isLibrary: true,
       turn: use.calls === 1 ? 'first' : 'later',
       signal,
     })
     use.subfolder = isLocal ? folder : subfolder
     if (record) use.synced = { folder, settings, record }
+    if (recordEdits) use.edits.expectJob()
     await restoreIdleTimeout(use.context, connection.lease)
+    return { left: record?.spared.toSorted() ?? [] }
   })
 }
 
@@ -99,7 +103,12 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
       })
       if ('refusal' in returned) throw new BoxError('transfer_failed', `nothing was synced back: ${returned.refusal}. ${byHand}`)
       await restoreIdleTimeout(use.context, use.connection.lease)
-      const { written, deleted, conflicts, savedTo, notReturned, backups, summary } = returned
+      const { written, deleted, conflicts, savedTo, notReturned, backups, summary, incomplete } = returned
+      if (incomplete) {
+        // This keeps `await using` from deleting the archives.
+        for (const archive of incomplete.archives) use.failedDownloads.set(archive, 'recorded')
+        throw new BoxError('transfer_failed', `${returnedText(returned, 'file') ?? 'no file was synced back'}, but ${incomplete.why}`)
+      }
       return { written, deleted, conflicts, savedTo, notReturned, backups, message: summary }
     })
   },

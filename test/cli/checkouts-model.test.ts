@@ -263,3 +263,73 @@ it.each(syncSeeds.flatMap((seed) => ['server', 'job'].map((role) => [role, seed]
     }
   },
 )
+
+const jobStep = fc.record({
+  caller: fc.constantFrom('run', 'library'),
+  /** What the job does to its next file, and when. */
+  change: fc.constantFrom('write', 'write', 'write', 'delete'),
+  when: fc.constantFrom('before', 'during', 'during', 'never'),
+})
+const jobRound = fc.record({
+  steps: fc.array(jobStep, { minLength: 2, maxLength: 3 }),
+  starter: fc.constantFrom('run', 'library'),
+  collector: fc.constantFrom('fetch', 'library'),
+  syncsAfterEnd: fc.constantFrom(false, false, true),
+})
+
+it.each(syncSeeds)(
+  "a job's first collection succeeds only if it is complete, and no sync hides an earlier command's edit (seed %i)",
+  { timeout: 120_000 * patience },
+  async (seed) => {
+    const { there, checkouts } = openWorld(seed)
+    const [checkout] = checkouts
+    const { folder } = checkout
+    const box = checkout.library()
+    const use = async (caller, script) => {
+      if (caller === 'run') return expect(await checkout.run(script)).toMatchObject({ status: 0 })
+      await box.sync()
+      return expect(await box.exec(script)).toMatchObject({ exitCode: 0 })
+    }
+    for (const [round, plan] of fc.sample(jobRound, { seed, numRuns: 4, unbiased: true }).entries()) {
+      const context = `round ${round}: ${JSON.stringify(plan)}`
+      const names = plan.steps.map((_, at) => `part-${round}-${at}`)
+      sh(folder, `echo same | tee ${names.join(' ')} linted; git add .`)
+      // The job runs each order that it finds, until one ends it.
+      const job = `while [ -d ${there} ]; do if [ -e ../order ]; then . ../order; rm ../order; fi; sleep 0.02; done`
+      const order = (script) => `echo '${script}' > ../next; mv ../next ../order; while [ -e ../order ]; do sleep 0.02; done`
+      await box.sync()
+      await (plan.starter === 'run' ? checkout.detach(job) : box.startDetached(job))
+      const results = {}
+      for (const [at, { caller, change, when }] of plan.steps.entries()) {
+        const work = order(change === 'write' ? `echo result > ${names[at]}` : `rm ${names[at]}`)
+        if (when !== 'never') results[names[at]] = change === 'write' ? 'result\n' : undefined
+        if (when === 'before') sh(there, work)
+        await use(caller, when === 'during' ? work : ':')
+        if (when !== 'never') continue
+        await use(caller, 'echo fixed > linted')
+        await use(caller, 'grep -x same linted')
+      }
+      sh(there, order('rm ../order; exit'))
+      await until(async () => (await box.logs()).state === 'ended', 'the job ends')
+      if (plan.syncsAfterEnd) await use(plan.starter, ':')
+      const collect = async () => {
+        if (plan.collector === 'fetch') return (await checkout.fetch()).why ?? null
+        // A library caller that missed another sync gets a conflict instead.
+        return checkout
+          .library()
+          .syncBack()
+          .then(
+            () => null,
+            ({ message }) => message,
+          )
+      }
+      const failure = await collect()
+      const home = filesIn(folder)
+      const missing = Object.keys(results).filter((name) => home[name] !== results[name])
+      const wasLinted = plan.steps.some(({ when }) => when === 'never')
+      expect(failure?.match(/(?<=a sync replaced .*)part-\d+-\d+/g)?.toSorted() ?? [], `${context}: ${failure}`).toEqual(missing)
+      expect(failure !== null, context).toBe(missing.length > 0 || wasLinted)
+      expect(await collect(), context).toBeNull()
+    }
+  },
+)

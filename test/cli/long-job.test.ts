@@ -1,7 +1,7 @@
 /** `logs --follow --download --stop` on local boxes. `system/aws-guest` repeats its main cases over SSH. */
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { openWorkTree } from '../modes/work-tree-world.ts'
 import { modes, openComputer, slow } from '../modes/world.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
@@ -22,6 +22,35 @@ describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mo
   it('is released in spite of a process that has left its session and keeps its output open', async () => {
     const job = await detachJob(await open(), [], `setsid sh -c 'touch left; exec sleep 600' & until [ -e left ]; do sleep 0.1; done`)
     expect(await job.collect()).toMatchObject({ status: 0, err: expect.stringContaining('released lease') })
+  })
+
+  it.each(['namespace', 'session'])("stays while a worker in a %s box writes its download, but not for the host's", async (boxMode) => {
+    const { root, environment, ok } = await openComputer(mode, { provider: 'process' })
+    await ok(`backend update boxes --set mode=${boxMode}`)
+    const box = inProcess(boxAt(root, null, environment))
+    const worker =
+      'exec 7> out/rows; touch open; until [ -e go ]; do sleep 0.1; done; echo last >&7; exec 7>&-; touch closed; while [ -e go ]; do sleep 0.1; done'
+    const job = await detachJob(
+      box,
+      [],
+      `mkdir out; ln -s out link; setsid sh -c '${worker}' > /dev/null 2>&1 & until [ -e open ]; do sleep 0.1; done`,
+    )
+    const warning = new RegExp(String.raw`not released, because .*sh \(process \d+\).* still had out/rows open.*"leasehold stop ${job.id}"`)
+    for (const path of ['out/r*', 'link']) expect(await job.collect(path)).toMatchObject({ status: 0, err: expect.stringMatching(warning) })
+    await job.ok(`run --id ${job.id} -- sh -c`, 'touch go; until [ -e closed ]; do sleep 0.1; done')
+    const editor = openSync(join(box.folder, 'out/rows'), 'a')
+    onTestFinished(() => closeSync(editor))
+    await job.collect('out')
+    expect([job.read('out/rows'), await job.state()]).toEqual(['last\n', 'released'])
+  })
+
+  it('stays if the advice after --detach is typed as printed', async () => {
+    const box = await open()
+    const job = await detachJob(box, [], 'echo 1 > model')
+    const advice = /"leasehold (logs .*?)"/.exec(job.started.err)[1]
+    expect([advice, (await box.cli(advice.split(' '))).status]).toEqual([`logs ${job.id} --follow --download PATH --stop`, 125])
+    await job.ok(advice.replace('PATH', 'model'))
+    expect(await job.state()).toBe('released')
   })
 
   it('neither counts nor signals a later session that has the id of its own', async () => {
@@ -45,6 +74,8 @@ describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mo
     expect((await download()).err).not.toContain('did not write')
     await detachJob(box, ['--reuse=dev'], 'true')
     expect((await download()).err).toContain('did not write')
+    for (const line of [`logs ${first.id} --follow --download typo --stop`, 'run --reuse=dev --download typo -- true'])
+      expect(await box.cli(line.split(' '))).toMatchObject({ status: 125, err: expect.not.stringContaining('leasehold stop') })
   })
 
   it.runIf(tier === 'release')('is released only after its end, with all results saved', async () => mishaps(await open(), []))
@@ -99,6 +130,35 @@ withDocker('a job in a Docker box', () => {
     expect(home(`tar -xOf ${folder}/replaced-1.tar; rm -r ${folder}`)).toContain('result')
     await ok('logs job --follow --stop')
     expect(await boxes()).toEqual({})
+  })
+
+  it('is spared by stop --reuse . on another branch while a process of its session runs', slow, async () => {
+    const { ok, home, boxes } = await openWorkTree('direct')
+    await ok('run --detach --slug job -- sleep 600 > /dev/null 2>&1 &')
+    expect((await ok('logs job --follow')).err).toContain('a process that it started is still running')
+    home('git checkout -qb other')
+    await ok('run -- true')
+    expect((await ok('stop --reuse .')).err).toContain('skipped job')
+    expect(await boxes()).toEqual({ job: 'running' })
+    await ok('kill job')
+    await ok('stop --reuse .')
+    expect(await boxes()).toEqual({})
+  })
+
+  it('gives a fetch the answer of a download, also after its box has stopped', slow, async () => {
+    const { ok, cli, home, pass } = await openWorkTree('direct')
+    const id = (await ok('run --detach -- echo result > code; echo more > new')).out.trim()
+    await ok('logs . --follow')
+    await ok('run -- true')
+    await pass(100)
+    expect((await ok('kill .')).out).toContain('its box has stopped')
+    const expired = await cli(`run --id ${id} --sync-back`)
+    expect(expired).toMatchObject({ status: 125, err: expect.not.stringContaining('repeat your run') })
+    const fetch = /"leasehold (run .*?)"/.exec(expired.err)[1]
+    const { status, err } = await cli(fetch)
+    expect([status, err]).toEqual([125, expect.stringContaining('a sync replaced code')])
+    expect([home('cat new'), err]).toEqual(['more\n', expect.not.stringContaining('Retry')])
+    await ok(fetch)
   })
 
   it.runIf(tier === 'release').each([

@@ -253,3 +253,123 @@ it('skips the file in a watch with one warning, sends it after the job, and foll
   const { said } = await runner.run(':', { watch: { tuning: { scanMs: 50 } }, during })
   expect([said.match(/--watch skipped results/g).length, said.includes('your code')]).toEqual([1, false])
 })
+
+it('leaves a file that a process outside the session has open', async () => {
+  const worker = `until [ -e ../open ]; do sleep 0.05; done; exec 7> a; echo first >&7; ${untilTestEnds()}`
+  await runner.detach(`setsid sh -c '${worker}'`)
+  await runner.run('touch ../open; until grep -q first a; do sleep 0.05; done; echo fixed > b')
+  await runner.run(':')
+  expect(inBox('cat a b')).toBe('first\nold\n')
+})
+
+it('does not give a console the file that a sync has left meanwhile', async () => {
+  await runner.detach(untilTestEnds())
+  await runner.run('echo rows > results', { during: () => runner.run(':') })
+  await runner.run(':')
+  expect(inBox('cat results')).toBe('rows\n')
+})
+
+it("leaves only the download's paths for an attached run with a watch", async () => {
+  const download = { paths: ['results'], to: join(root, 'saved'), isNewFolder: true }
+  const during = async () => {
+    await runner.run(':')
+    expect(inBox('cat a results')).toBe('old\nbox\n')
+  }
+  await runner.run('echo box | tee a results > /dev/null', { download, watch: {}, during })
+})
+
+it.each([
+  ['job', 'final'],
+  ['server', 'saved'],
+])('a fetch after a switch of branch beside a detached %s is %s', async (role, state) => {
+  await runner.detach(untilTestEnds(), { purpose: { role, downloads: [] } })
+  home('git checkout -q other')
+  await runner.run('echo generated > new')
+  const fetched = await runner.fetch()
+  expect([fetched.state, /saved for a week in .*watch: true/.test(fetched.said)]).toEqual([state, role === 'job'])
+})
+
+describe('a fetch after the end of a job', () => {
+  const untilGo = 'until [ -e ../go ]; do sleep 0.05; done'
+  const ended = (job) => until(async () => !(await job.read(1)).isRunning, 'the job ends')
+
+  it('returns the rest, and fails once for a file that another run claimed', async () => {
+    const job = await runner.detach(`${untilGo}; echo job > a; until [ -e ../on ]; do sleep 0.05; done; echo job > b`)
+    await runner.run('touch ../go; until grep -q job a; do sleep 0.05; done')
+    await runner.run(':')
+    expect((await runner.fetch()).state).toBe('saved')
+    inBox('touch ../on')
+    await ended(job)
+    const named = expect.stringMatching(/a sync replaced a, .*replaced-1\.tar/)
+    expect(await runner.fetch()).toMatchObject({ state: 'final', said: named })
+    expect([home('cat a b'), runner.unsaved()]).toMatchObject(['old\njob\n', [{ paths: ['.leasehold-tree/replaced-1.tar'] }]])
+    expect(await runner.fetch()).toMatchObject({ state: 'saved', said: named })
+    await runner.library().download('.leasehold-tree/replaced-1.tar', join(root, 'saved'))
+    expect((await runner.fetch()).said).not.toContain('replaced')
+  })
+
+  it.each([
+    ['echo job > a', 'a'],
+    ['rm a', 'a (deleted)'],
+    ['(sleep 0.3; echo job > a) > /dev/null 2>&1 &', 'a'],
+  ])('fails if a later run has undone "%s"', async (script, name) => {
+    await ended(await runner.detach(script))
+    await runner.run(':')
+    expect(await runner.fetch()).toMatchObject({ state: 'final', said: expect.stringContaining(`a sync replaced ${name}, which`) })
+  })
+
+  it('fails if a later run has replaced a file that a worker still had open', async () => {
+    const worker = `touch ../up; ${untilGo}; exec 7> a; echo row >&7; ${untilTestEnds()}`
+    await ended(await runner.detach(`setsid sh -c '${worker}' > /dev/null 2>&1 & until [ -e ../up ]; do sleep 0.05; done`))
+    inBox('sleep 0.05; touch ../go; until grep -q row a; do sleep 0.05; done')
+    await runner.run(':')
+    expect((await runner.fetch()).state).toBe('final')
+  })
+
+  it('succeeds after changes from before and after the job, and after those beside a server', async () => {
+    await runner.run('echo before > a; sleep 0.05')
+    await ended(await runner.detach(':', { sync: null }))
+    inBox('sleep 0.05; echo after > b')
+    await runner.run('echo formatted > a; rm b')
+    await runner.run(':')
+    expect((await runner.fetch()).state).toBe('saved')
+    await ended(await runner.detach('echo served > a', { purpose: { role: 'server', downloads: [] } }))
+    await runner.run(':')
+    expect((await runner.fetch()).state).toBe('saved')
+  })
+})
+
+describe('the library', () => {
+  it.each([false, true])('replaces the edits of exec beside a detached command (server: %s), and returns what it left', async (server) => {
+    const box = runner.library()
+    await box.sync()
+    await box.startDetached(untilTestEnds(), { server })
+    inBox('echo first > results')
+    await box.exec('echo fixed > a; echo more >> results')
+    await box.exec('echo fixed > b')
+    home('echo mine > b')
+    expect(await box.sync()).toEqual({ left: server ? [] : ['results'] })
+    expect([inBox('cat a b'), box.lines.join().includes('"server: true"')]).toEqual(['old\nmine\n', !server])
+  })
+
+  it('opens a session around exec only while a job is running', async () => {
+    const local = localBox(there, { PATH: process.env.PATH, HOME: root })
+    let sessions = 0
+    const counting = () => {
+      sessions += 1
+      return local
+    }
+    const box = runnerAt(join(root, 'home'), standInLease(), local, counting).library()
+    const sessionsOfExec = async () => {
+      sessions = 0
+      await box.exec(':')
+      return sessions
+    }
+    await box.sync()
+    expect(await sessionsOfExec()).toBe(0)
+    await box.startDetached(untilTestEnds())
+    expect(await sessionsOfExec()).toBe(2)
+    await box.killDetached()
+    expect([await sessionsOfExec(), await sessionsOfExec()]).toEqual([1, 0])
+  })
+})

@@ -183,3 +183,11 @@ it.each([
 ])('with a further script %s, the draft is %s', (name, verdict) => {
   expect(plan({ 'package.json': manifest({ test: 'jest', [name]: 'node scripts/db.js' }) }).verdict).toBe(verdict)
 })
+
+it.each([
+  [{ start: 'ng serve' }, 'npm run start'],
+  [{ start: 'ng serve', dev: 'vite' }, 'npm run dev'],
+  [{ start: 'node dist/server.js' }, undefined],
+])('with the scripts %j, the dev job runs %s', (scripts, run) => {
+  expect(plan({ 'package.json': manifest({ test: 'jest', ...scripts }) }).jobs.dev?.run).toBe(run)
+})

@@ -2,6 +2,7 @@
 import { posix } from 'node:path'
 import { messageOf } from '../../client/errors.ts'
 import { outputFolder } from '../../lib/docker/output-folder.ts'
+import { formatDuration } from '../../lib/duration.ts'
 import { hex } from '../../lib/ids.ts'
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import type { Purpose } from '../../model/repo/producing.ts'
@@ -12,7 +13,7 @@ import { BoxError, hasCode } from '../errors.ts'
 import { programName, recordRun } from '../lease/record-run.ts'
 import { firstLines, runScript, startScript as startInBox } from '../script.ts'
 import { isProcessBox } from '../transport.ts'
-import { isUnread, isUnreadOnOtherBranch, noteRead, recordingStart } from './record.ts'
+import { isUnreadOnOtherBranch, noteRead, recordingStart, unreadCommand } from './record.ts'
 import { busyStatus, killScript, onceScript, readScript, startScript, unwritableStatus } from './scripts.ts'
 
 export interface DetachedCommand {
@@ -43,13 +44,21 @@ const throwIfNoProgram = (status: number, why: string): void => {
   if (status === 126 || status === 127) throw new BoxError(status === 126 ? 'command_not_executable' : 'command_not_found', why)
 }
 
+/** @param stderr of `startScript`, which names the running command and its age in seconds */
+const busyError = ({ lease }: Connection, stderr: string): BoxError => {
+  const [, name, seconds] = /^running (\S+) (\d+)$/m.exec(stderr) ?? []
+  const which = name === undefined ? '' : ` (${name}, started ${formatDuration(Number(seconds) * 1000)} ago)`
+  const why = `lease ${lease.id} is still running a detached command${which}, and can have only one`
+  const advice = `To run yours beside it, omit --detach. To end it, add --replace or run "leasehold kill ${lease.slug}"`
+  return new BoxError('detached_running', `${why}. ${advice}`, { why })
+}
+
 /**
  * Returns once the command runs. It gets the same environment and folder as that of `run`. The caller keeps the lease alive.
  * @throws BoxError detached_running, command_not_found, command_not_executable, start_failed; connection_lost if it may be running
  */
 export const startDetached = async (connection: Connection, command: DetachedCommand, commandID = hex(6)): Promise<void> => {
   const { words, job = '', signal } = command
-  const { id, slug } = connection.lease
   const { variables = {}, subfolder = '', input = '' } = command
   const { role = 'job', downloads = [] } = command.purpose ?? {}
   const purpose: Purpose = { role, downloads: downloads.map((path) => posix.join(subfolder, path)) }
@@ -66,9 +75,7 @@ export const startDetached = async (connection: Connection, command: DetachedCom
   if (hasCode(failure, 'lease_ended', 'box_dead')) throw failure
   const why = firstLines(`${stderr}${problem ?? ''}`) || `exit status ${status}`
   throwIfNoProgram(status, why)
-  const busy = `lease ${id} is still running a detached command, and can have only one`
-  if (status === busyStatus)
-    throw new BoxError('detached_running', `${busy}. Add --replace, or stop it with "leasehold kill ${slug}"`, { why: busy })
+  if (status === busyStatus) throw busyError(connection, stderr)
   if (status === unwritableStatus || state === 'not-started') throw new BoxError('start_failed', `the command was not started: ${why}`)
   throw new BoxError('connection_lost', `the start of the command was not confirmed: ${why}`)
 }
@@ -86,6 +93,8 @@ export interface Detached {
   job: string | undefined
   /** `lost`: it no longer runs but left no status. */
   state: 'running' | 'ended' | 'lost'
+  /** Whether the job is running. Unlike `state`, this counts the processes that the command has left in its session. */
+  isRunning: boolean
   /** The box has booted again since the command started. */
   wasRestarted: boolean
   /** Null unless it has ended. */
@@ -132,6 +141,7 @@ export const readDetached = async (connection: Connection, { signal, from, waitS
     program,
     job: job || undefined,
     state: state as Detached['state'],
+    isRunning: notes.includes('running'),
     wasRestarted: notes.includes('restarted'),
     ended: state === 'ended' ? { exitStatus: Number(status), durationMs: Math.max(0, Number(seconds)) * 1000 } : null,
     output,
@@ -179,7 +189,7 @@ export const stopDetached = async (
 ): Promise<{ killed: boolean; detached: Detached | null }> => {
   const killed = await killDetached(connection, 'stop', signal)
   const detached = await readDetached(connection, { signal })
-  if (killed && detached && detached.state !== 'running') noteRead(context, connection.lease, detached.id)
+  if (killed && detached) noteRead(context, connection.lease, detached)
   return { killed, detached }
 }
 
@@ -194,7 +204,7 @@ const requireProgram = async (connection: Connection, command: DetachedCommand):
 
 /** A start deletes the previous command's output. @throws BoxError detached_running if that is another branch's, and still unread */
 const checkUnread = async (context: BoxContext, { lease }: Connection, previous: Detached | null): Promise<void> => {
-  if (previous === null || previous.state === 'running' || !isUnread(context, lease, previous.id)) return
+  if (previous === null || previous.isRunning || unreadCommand(context, lease) !== previous.id) return
   const name = previous.job ?? previous.program
   if (!(await isUnreadOnOtherBranch(context, lease))) return context.reporter.info(`replacing the unread output of ${name}`)
   const why = `lease ${lease.id} has the unread output of ${name}, which another branch started`

@@ -6,6 +6,7 @@ import { runScript } from '../script.ts'
 import { someOf } from '../transfer/report.ts'
 import { changeTimeOf } from '../transfer/stale.ts'
 import { placesOf } from './index.ts'
+import { type Overwritten, parseOverwritten } from './overwritten.ts'
 
 export interface Inspection {
   /** Of the box's detached command. Empty if there is none, or `--replace` has stopped it. */
@@ -18,34 +19,22 @@ export interface Inspection {
   leftRunning: string[]
   /** When it began, as `fileTimeNow` gives it. Empty if that is unknown. */
   beganAt: string
-  /** The files whose edits a sync has replaced since the command started, each with the box's archive of those edits. */
-  overwritten: { path: string; archive: string }[]
+  /** The files that changed while the job ran, and that a sync has replaced. */
+  overwritten: Overwritten[]
 }
 
 const functions = `${shellScript('./locate.sh', import.meta.url)}
 ${shellScript('../tree/users.sh', import.meta.url)}`
 
-/** A helper often ends a moment after its command, so those that are left get a second. */
 const script = `${functions}
 id='' others=no left=''
 [ -e "$_lh_job/superseded" ] || [ ! -s "$_lh_job/about" ] || read -r id _ < "$_lh_job/about" || exit
 for other in "$_lh_place"-run.[0-9]*; do ! group_runs "$other" || others=yes; done
-[ ! -s "$_lh_job/status" ] || wait_while 10 session_processes > /dev/null || left=$(session_processes)
+[ ! -s "$_lh_job/status" ] || ! job_keeps_running || left=$(session_processes)
 printf '%s\\0' "$id" "$others" "$left" "$(${changeTimeOf('"$_lh_job/began"')})" "$(pwd -P)"
 [ ! -e "$_lh_job/folder" ] || cat "$_lh_job/folder" || exit
 printf '\\0'
 [ ! -e "$_lh_job/overwritten" ] || cat "$_lh_job/overwritten"`
-
-/** @param names each archive, followed by its files, which start with `./` */
-export const parseOverwritten = (names: readonly string[]): Inspection['overwritten'] => {
-  const files: Inspection['overwritten'] = []
-  let archive = ''
-  for (const name of names) {
-    if (name.startsWith('./')) files.push({ path: name.slice(2), archive })
-    else archive = name
-  }
-  return files
-}
 
 /** @param recorded the text of the command's file `folder`. It is empty up to version 0.6, which then means the working folder */
 export const subfolderOf = (workingFolder: string, recorded: string): string =>

@@ -43,15 +43,25 @@ session_members() {
 
 session_processes() { is_own_session && session_members "$_lh_pid"; } 2> /dev/null
 
-# Prints the name of each file that those processes have open for writing, and a NUL. Fails if that cannot be known.
-open_files() {
-  members=$(session_processes) || return
-  printf '%s\n' "$members" | while read -r member _; do
-    readlink "/proc/$member/cwd" > /dev/null || ! read_process "$member" || [ "$stat_state" = Z ] || exit
-    for descriptor in "/proc/$member"/fd/*; do
-      [ -f "$descriptor" ] && { read -r _ && read -r _ flags; } < "/proc/$member/fdinfo/${descriptor##*/}" || continue
-      case $flags in *[123567]) readlink "$descriptor" && printf '\0' ;; esac
-    done
-    true
+# Whether the job is running: its supervisor awaits the command, or a process of its session is left. The file `ended` bounds the time
+# of its end. If the command left a process, the first caller that finds none writes it.
+job_runs() {
+  [ ! -s "$_lh_job/status" ] && _lh_alive && return
+  session_processes > /dev/null && return
+  [ -z "$_lh_pid" ] || [ -e "$_lh_job/ended" ] || true > "$_lh_job/ended"
+  return 1
+} 2> /dev/null
+
+# Waits for up to $1 tenths of a second while a test succeeds.
+wait_while() {
+  tenths=$1
+  shift
+  while "$@"; do
+    [ "$tenths" -gt 0 ] || return
+    sleep 0.1 || { sleep 1; tenths=$((tenths - 9)); }
+    tenths=$((tenths - 1))
   done
 } 2> /dev/null
+
+# Like `job_runs`, but a helper process that ends a moment after the command gets a second.
+job_keeps_running() { ! wait_while 10 job_runs; }

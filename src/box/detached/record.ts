@@ -29,8 +29,9 @@ export const recordingStart = async (context: BoxContext, lease: LeaseView, star
   if (record.read()?.id !== note.id) record.write(note)
 }
 
-/** Never throws, because the output has been shown or the command stopped. */
-export const noteRead = (context: BoxContext, lease: LeaseView, id: string): void => {
+/** Marks the output as read, unless the job is still running. Never throws, because the output has been shown or the command stopped. */
+export const noteRead = (context: BoxContext, lease: LeaseView, { id, isRunning }: { id: string; isRunning: boolean }): void => {
+  if (isRunning) return
   try {
     recordOf(context, lease).replace(id, { id, state: 'read' })
   } catch (error) {
@@ -38,10 +39,10 @@ export const noteRead = (context: BoxContext, lease: LeaseView, id: string): voi
   }
 }
 
-/** Whether the command with this id was started from this data folder, and its end has not been shown. */
-export const isUnread = (context: BoxContext, lease: LeaseView, id: string): boolean => {
+/** The id of the command that was started from this data folder, unless its end has been shown. */
+export const unreadCommand = (context: BoxContext, lease: LeaseView): string | undefined => {
   const note = recordOf(context, lease).read()
-  return note?.id === id && note.state === 'unread'
+  return note?.state === 'unread' ? note.id : undefined
 }
 
 /** In a box that all branches share: whether another branch than the caller's has started a command that is still unread. */

@@ -1,6 +1,6 @@
 /**
  * The scripts that run and read a detached command. Its folder holds `about`, `purpose`, `folder`, `pid`, `init`, `began`, the output in numbered segments `out.N`, and at the
- * end `status`. Variables have private names wherever the command would inherit them.
+ * end `status` and `ended`. Variables have private names wherever the command would inherit them.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import { shellScript } from '../../lib/shell-script.ts'
@@ -26,10 +26,12 @@ _lh_input=$(cat; echo .)
 ${turnFunctions}
 _lh_take_turn "$_lh_place-start" || exit ${unwritableStatus}
 _lh_find_job
-[ -s "$_lh_job/status" ] || ! _lh_alive || exit ${busyStatus}
 ! (
 ${processes}
-session_processes > /dev/null && sleep 1 && session_processes > /dev/null
+job_keeps_running || exit
+{ read -r _ program job < "$_lh_job/about" && read -r began < "$_lh_job/began"; } 2> /dev/null || exit 0
+echo "running \${job:-$program} $(($(date +%s) - began))" >&2
+true
 ) || exit ${busyStatus}
 _lh_delete_job() { rm -rf \${_lh_stored:+"$_lh_stored"} "$_lh_place"; }
 _lh_make_job() {
@@ -55,6 +57,7 @@ set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$@"
  * first, so that `ended` comes with all the output. A background process may keep the output open, so that is awaited only briefly.
  */
 export const readScript = `${locate}
+${processes}
 segment=$1 offset=$2 tenths=$3
 [ -s "$_lh_job/about" ] || exit 0
 cd "$_lh_job" || exit
@@ -70,6 +73,7 @@ notes=-
 [ ! -e replaced ] || notes=$notes,replaced
 [ -z "$_lh_pid" ] || [ "$_lh_then" = "$_lh_boot" ] || notes=$notes,restarted
 [ ! -s status ] || state="ended $(cat status)"
+[ "$state" != 'running 0 0' ] && ! job_keeps_running || notes=$notes,running
 newest=0
 for file in out.*; do [ "\${file#out.}" -le "$newest" ] || newest=\${file#out.}; done
 while [ "$segment" -lt "$newest" ] && [ ! -e "out.$segment" ]; do

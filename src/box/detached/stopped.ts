@@ -5,7 +5,8 @@ import type { Access, LeaseView } from '../../model/wire/index.ts'
 import { BoxError } from '../errors.ts'
 import { withStoppedFolder } from '../stopped-copy.ts'
 import { type Detached, placesOf } from './index.ts'
-import { type Inspection, parseOverwritten } from './inspect.ts'
+import type { Inspection } from './inspect.ts'
+import { parseOverwritten } from './overwritten.ts'
 
 export type DetachedResult = Omit<Detached, 'hasMore' | 'next'>
 
@@ -30,6 +31,7 @@ const readFolder = (folder: string, mayRun: boolean): StoppedResult | null => {
     overwritten: parseOverwritten(textOf('overwritten').split('\0')),
     job: job || undefined,
     state: status === undefined ? unfinished : 'ended',
+    isRunning: status === undefined && mayRun,
     wasRestarted: false,
     ended: status === undefined ? null : { exitStatus: Number(status), durationMs: Math.max(0, Number(seconds)) * 1000 },
     output: Buffer.concat(segments.map((name) => readFileSync(join(folder, name)))),

@@ -10,6 +10,8 @@ export interface Conflict {
   paths: string[]
   why: string
   advice: string
+  /** No retry can resolve it. */
+  isFinal?: boolean
   /** The box's archives that have some of the edits. */
   archives?: string[]
 }
@@ -23,6 +25,9 @@ export interface ReturnFacts {
   edits: 'run' | 'earlier'
   unfinished: readonly UnsavedEdits[]
 }
+
+const mergeAdvice = 'Merge those copies by hand'
+const serverAdvice = 'If that command is a server, restart it as a job with "watch: true", which avoids this conflict'
 
 const findLeftBranch = async ({ tree, synced, edits, unfinished }: ReturnFacts): Promise<string | undefined> => {
   const { head } = synced
@@ -54,7 +59,8 @@ export const checkReturn = async (facts: ReturnFacts, edited: string[]): Promise
       doubt.kind === 'command'
         ? `the edits to ${someOf(paths)} may belong to ${doubt.branch}, which had a running command when another branch was synced`
         : `${someOf(doubt.paths)} may belong to an earlier branch, whose files could not all be listed (${doubt.problem})`
-    return { paths, why: `a conflict: ${why}`, advice: 'Merge them by hand' }
+    const advice = doubt.kind === 'command' ? `${mergeAdvice}. ${serverAdvice}` : mergeAdvice
+    return { paths, why: `a conflict: ${why}`, advice, isFinal: true }
   }
   const branch = await findLeftBranch(facts)
   if (branch !== undefined)
@@ -67,6 +73,7 @@ export const checkReturn = async (facts: ReturnFacts, edited: string[]): Promise
   return {
     paths,
     why: `a conflict: another branch was synced meanwhile, so the edits to ${someOf(paths)} may belong to it`,
-    advice: 'Merge them by hand',
+    advice: mergeAdvice,
+    isFinal: true,
   }
 }

@@ -49,6 +49,8 @@ export interface TreeOptions {
   waits: boolean
   /** Other checkouts see the caller as a run, until `release`. */
   run?: Pick<Run, 'program' | 'withoutClient' | 'client' | 'watches' | 'replacesDetached'>
+  /** Advice then names the library's options. */
+  isLibrary?: boolean
   /** With `sync.back`: what becomes of the edits that the box has already. Default: `stay`. */
   earlierEdits?: 'return' | 'stay'
   signal: AbortSignal
@@ -107,6 +109,7 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
   const pairing = {
     ...pairingOf(context, connection, options.isUnused),
     waits: options.waits,
+    isLibrary: options.isLibrary === true,
     limitBytes: sync.limitBytes,
     installFiles: options.install?.files,
   }
@@ -256,7 +259,7 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
     const nameNewFiles: Tree['nameNewFiles'] = (downloads, until) =>
       afterCommand(pairing, synced, 'check the box for new files', reportNewFiles(pairing, synced, downloads), until)
     const recordEdits: Tree['recordEdits'] = (until) =>
-      afterCommand(pairing, synced, "record the command's edits", recordRunEdits(pairing, synced), until)
+      afterCommand(pairing, synced, "record the command's edits", recordRunEdits(pairing, synced, record.spared), until)
     return {
       subfolder: synced.prefix,
       record,

@@ -1,7 +1,9 @@
 /** Finds the running commands whose files a sync must leave, and those files. Without such a command, it asks the box nothing. */
 import { posix } from 'node:path'
-import { type Producer, producersOf, type Purpose } from '../../model/repo/producing.ts'
+import { type Producer, producersOf } from '../../model/repo/producing.ts'
 import { changesInstallFile, type Signature } from '../../model/repo/sync.ts'
+import type { DownloadingRun } from '../../model/repo/unsaved.ts'
+import { parseOpenFiles } from '../detached/open-files.ts'
 import { matchesInstallFiles } from '../install.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import { isAmongDownloads } from '../transfer/paths.ts'
@@ -11,6 +13,11 @@ import type { Turn } from './turn.ts'
 
 /** `marker`: the file in the box that was written when the command began. */
 type Running = Omit<Producer, 'beganAt'> & { marker: string | undefined }
+
+const kindOf = ({ isFollower, watches }: DownloadingRun): Producer['kind'] => {
+  if (isFollower) return 'follower'
+  return watches ? 'watch' : 'download'
+}
 
 /** A run counts until its download has ended. After its client has gone, it counts until its command ends. */
 const findDownloading = async ({ session, pairing }: Turn): Promise<Running[]> => {
@@ -24,22 +31,23 @@ const findDownloading = async ({ session, pairing }: Turn): Promise<Running[]> =
   const clients = new Set((await session.facts).commands.flatMap(({ client }) => client ?? []))
   return runs
     .filter(({ file, client = '' }) => !abandoned.has(file) || clients.has(client))
-    .map(({ name, processFile, isFollower, paths }) => ({
-      kind: isFollower ? 'follower' : 'download',
-      name,
-      marker: processFile,
-      claims: (path) => isAmongDownloads(paths, path),
-    }))
+    .map((run) => ({ kind: kindOf(run), name: run.name, marker: run.processFile, claims: (path) => isAmongDownloads(run.paths, path) }))
+}
+
+/** Which paths of the tree are open for writing. `isWhole`: all processes of the job's session could be read. */
+export const readOpenFiles = async (session: Turn['session']): Promise<{ isOpen: (path: string) => boolean; isWhole: boolean }> => {
+  const { output, problem } = await session.query('open', [])
+  const [folder = '', ...fields] = output.toString().split('\n\0')
+  const open = new Set(parseOpenFiles(fields).map(({ path }) => path))
+  return { isOpen: (path) => open.has(posix.join(folder, path)), isWhole: problem === null }
 }
 
 /** A command that an older version started has no purpose on record, and a box without /proc shows no open files. */
 const describeDetached = async ({ session }: Turn): Promise<Pick<Producer, 'kind' | 'claims'>> => {
-  const { output, problem } = await session.query('job', [])
-  if (problem !== null) return { kind: 'unknown', claims: () => true }
-  const [purpose = '', folder = '', ...files] = output.toString().split('\n\0')
-  const { role, downloads } = JSON.parse(purpose) as Purpose
-  const open = new Set(files)
-  return { kind: role, claims: (path) => open.has(posix.join(folder, path)) || isAmongDownloads(downloads, path) }
+  const purpose = (await session.facts).job?.purpose
+  const { isOpen, isWhole } = await readOpenFiles(session)
+  if (purpose === undefined || !isWhole) return { kind: 'unknown', claims: () => true }
+  return { kind: purpose.role, claims: (path) => isOpen(path) || isAmongDownloads(purpose.downloads, path) }
 }
 
 const findProducers = async (turn: Turn): Promise<Producer[]> => {

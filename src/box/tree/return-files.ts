@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { isRegularOrAbsent, isSameFile } from '../../model/repo/compare.ts'
 import { foldersOf, type Sent, type Signature } from '../../model/repo/sync.ts'
 import { newBackupFolder, writeWhole } from '../../store/rescued.ts'
+import type { Incomplete } from '../detached/overwritten.ts'
 import { afterChanges, returnedText, someOf, type Transferred } from '../transfer/report.ts'
 import { fileMode, withStage } from '../transfer/stage.ts'
 import { type Backup, backUp, backupWarnings, type Keeping } from './backup.ts'
@@ -19,6 +20,10 @@ export interface Returned extends Transferred {
   deleted: string[]
   /** If there are any, nothing was written or deleted. */
   conflicts: string[]
+  /** No retry can resolve the conflict. */
+  isFinal?: boolean
+  /** Set if a fetch has returned the box's edits, but syncs had replaced some of an ended job's. */
+  incomplete?: Incomplete | undefined
   /** After a conflict: the folder with the box's files in `changed`, and its deletions in `deleted.txt`. */
   savedTo: string | null
   notReturned: NotReturned[]
@@ -121,7 +126,7 @@ const saveArchives = async (
 
 const saveConflict = async (
   session: SyncSession,
-  { paths, why, advice, archives = [] }: Conflict,
+  { paths, why, advice, archives = [], isFinal = false }: Conflict,
   { changes, stage }: { changes: Change[]; stage: string },
   { backups, limitBytes }: ReturnOptions,
 ): Promise<Outcome> => {
@@ -135,7 +140,7 @@ const saveConflict = async (
     `The box's files are saved for a week in ${savedTo}/changed, and its deletions in deleted.txt beside that. ${archived.text}${advice}`
   // A folder in a file's place is not read.
   const state = changes.some(({ box }) => box === '') || !archived.isWhole ? 'unfinished' : 'conflict'
-  return { ...nothingReturned(), conflicts: paths, savedTo, state, rows: new Map(), summary }
+  return { ...nothingReturned(), conflicts: paths, isFinal, savedTo, state, rows: new Map(), summary }
 }
 
 const applyOrSave = async (

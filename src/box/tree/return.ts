@@ -50,15 +50,17 @@ export const returnEarlierEdits = async (
 ): Promise<void> => {
   const { record, slug } = pairingOf(context, connection)
   if (readRecord(record).history.length === 0) return
+  let next = `${retryAdvice(slug)}, or send`
   try {
     const returned = await syncBack(context, connection, { ...options, by: { kind: 'before-run', run } })
+    if ('isFinal' in returned && returned.isFinal) next = 'Then send'
     if ('refusal' in returned) context.reporter.info(`earlier edits in the box were not synced back: ${returned.refusal}`)
     else if (returned.conflicts.length > 0) throw new Error(returned.summary)
   } catch (error) {
     if (hasCode(error, 'invalid_input', 'box_dead', 'login_failed', 'setup_failed', 'sync_failed')) throw error
     const why =
-      `the box's earlier edits could not be synced back: ${messageOf(error)}. ${retryAdvice(slug)}, ` +
-      "or send your files over the box's by adding --no-sync-back --sync to your command"
+      `the box's earlier edits could not be synced back: ${messageOf(error)}. ${next} ` +
+      "your files over the box's by adding --no-sync-back --sync to your command"
     throw new Error(why, { cause: error })
   }
 }

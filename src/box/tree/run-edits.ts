@@ -11,19 +11,33 @@ type RunEdit = [path: string, sent: Signature | null, inBox: Signature | null]
 
 const fileOf = ({ record }: Pairing): string => join(dirname(record), 'run-edits.json')
 
-/** Call it after the command, while the run's session is open. */
-export const recordRunEdits = async (pairing: Pairing, { session, record }: Pick<Turn, 'session' | 'record'>): Promise<void> => {
+/** The sent files that differ in the box. */
+export const listChanged = async ({ session, record }: Pick<Turn, 'session' | 'record'>): Promise<Map<string, Signature | null>> => {
   const changed = new Map<string, Signature | null>()
   await session.list([], record.sent, changed)
-  for (const path of record.spared) changed.delete(path)
-  const edits = Array.from(changed, ([path, inBox]): RunEdit => [path, record.sent.get(path)?.signature ?? null, inBox])
-  replaceFile(fileOf(pairing), JSON.stringify(edits))
+  return changed
 }
 
-/** @returns those of the `changed` paths that are still as an attached run left them */
-export const readRunEdits = (pairing: Pairing, { sent }: SyncRecord, changed: ReadonlyMap<string, Signature | null>): Set<string> => {
+/** @returns those of the `changed` paths that are still as an attached run left them. A file that the last sync left stays the job's */
+export const readRunEdits = (
+  pairing: Pairing,
+  { sent, spared }: SyncRecord,
+  changed: ReadonlyMap<string, Signature | null>,
+): Set<string> => {
   const file = fileOf(pairing)
   const edits = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as RunEdit[]) : []
   const current = edits.filter(([path, before, inBox]) => sent.get(path)?.signature === before && changed.get(path) === inBox)
-  return new Set(current.map(([path]) => path))
+  const paths = new Set(current.map(([path]) => path))
+  for (const path of spared) paths.delete(path)
+  return paths
+}
+
+/** Call it after the command, with an open session. @param left the files that were the job's before the command */
+export const recordRunEdits = async (pairing: Pairing, turn: Pick<Turn, 'session' | 'record'>, left: readonly string[]): Promise<void> => {
+  const { record } = turn
+  const changed = await listChanged(turn)
+  const ofOtherRuns = readRunEdits(pairing, record, changed)
+  for (const path of left) if (!ofOtherRuns.has(path)) changed.delete(path)
+  const edits = Array.from(changed, ([path, inBox]): RunEdit => [path, record.sent.get(path)?.signature ?? null, inBox])
+  replaceFile(fileOf(pairing), JSON.stringify(edits))
 }

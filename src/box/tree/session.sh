@@ -9,6 +9,7 @@ mark=$1 state=.leasehold-tree
 set -- "$first_place" "$second_place" "$stored"
 . ../detached/locate.sh
 . ./users.sh
+. ../detached/open-files.sh
 . ./inodes.sh
 
 # No path contains `//`, so that ends a signature even if a name has line breaks. Functions with `exec` need a subshell.
@@ -35,15 +36,16 @@ checked() {
   printf '\0%s ' $?
   [ ! -s "$errors" ] || head -c 500 "$errors"
 }
-describe_job() { cat "$_lh_job/purpose" && printf '\0' && pwd -P && printf '\0' && open_files; }
+list_open() { pwd -P && printf '\0' && open_files remote && session_is_readable; }
+list_overwritten() { [ ! -e "$_lh_job/overwritten" ] || cat "$_lh_job/overwritten"; }
 answer() {
   case $request in
     list) listing ;;
     children | ctimes) checked "$request" ;;
     names) checked xargs -0 sh -c 'exec find "$@" -mindepth 1 -maxdepth 1 -print0' sh ;;
     paths) cat > /dev/null; checked find . -name node_modules -prune -o -name .git -prune -o -type f -print0 ;;
-    starts) cat > /dev/null; printf '%s\0' "$_lh_job/began" "$_lh_place"-run.[0-9]*/command | checked ctimes ;;
-    job) cat > /dev/null; checked describe_job ;;
+    starts) cat > /dev/null; printf '%s\0' "$_lh_job/began" "$_lh_job/ended" "$_lh_place"-run.[0-9]*/command | checked ctimes ;;
+    open | overwritten) cat > /dev/null; checked "list_$request" ;;
     users) cat > /dev/null; await_ending_commands; print_users ;;
     read) checked xargs -0 cat ;;
     readlink) checked xargs -0 -n 1 readlink ;;
@@ -129,8 +131,8 @@ apply() {
   fi
   [ -f $state/.gitignore ] || { mkdir -p $state && echo '*' > $state/.gitignore; } || return
   [ ! -f "$stage/save" ] || mv "$stage/old.tar" "$archive" || return
-  # A later download for the detached command must not take the synced files for its results.
-  if [ -f "$stage/save" ] && [ -s "$_lh_job/about" ]; then { printf '%s\0' "$archive"; cat "$stage/save"; } >> "$_lh_job/overwritten"; fi
+  # A later download or fetch must not take the synced files for the detached command's results.
+  if [ -f "$stage/overwritten" ] && [ -s "$_lh_job/about" ]; then cat "$stage/overwritten" >> "$_lh_job/overwritten" || return; fi
   mv -f "$stage/history" $state/history || return
   case $detached in
     other) [ ! -f "$stage/changes" ] || true > "$_lh_job/replaced" ;;

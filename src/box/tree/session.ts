@@ -1,6 +1,7 @@
 /** One session of `session.sh`, which reads and changes the tree in a box. */
 import { hex } from '../../lib/ids.ts'
 import { shellScript } from '../../lib/shell-script.ts'
+import type { LastJob, Purpose } from '../../model/repo/producing.ts'
 import type { RunningCommand, SyncEvent, TreeUser } from '../../model/repo/sharing.ts'
 import type { ChangeTimes, Sent, Signature } from '../../model/repo/sync.ts'
 import { type Dialogue, firstLines, type Shell, startDialogue } from '../script.ts'
@@ -62,6 +63,8 @@ export interface TreeUse {
   commands: RunningCommand[]
   /** This checkout's running detached command, and the file that was written when it began. */
   detached: { name: string; marker: string } | undefined
+  /** The box's last detached command, whichever checkout started it. */
+  job: LastJob | undefined
 }
 
 export interface BoxFacts extends TreeUse {
@@ -89,6 +92,12 @@ const parseCommand = (line: string): RunningCommand[] => {
   return [{ isOwn: whose === 'own', kind, target, session, remains, client } as RunningCommand]
 }
 
+const parseJob = (text: string): LastJob | undefined => {
+  const [, id, state, name = '', purpose] = /^job (\w+) (running|ended) (\S*) ([^\n]*)/m.exec(text) ?? []
+  if (id === undefined) return undefined
+  return { id, name, state: state as LastJob['state'], purpose: purpose ? (JSON.parse(purpose) as Purpose) : undefined }
+}
+
 const parseUse = (text: string): TreeUse => {
   const [history = '', ...lines] = text.split('\n')
   const others = lines.flatMap((line) => {
@@ -100,7 +109,7 @@ const parseUse = (text: string): TreeUse => {
   const [, name = '', marker] = /^own detached (\S*) (.+)/m.exec(text) ?? []
   const detached = marker === undefined ? undefined : { name, marker }
   if (detached) own.push('detached')
-  return { history: parseHistory(history), others, own, commands, detached }
+  return { history: parseHistory(history), others, own, commands, detached, job: parseJob(text) }
 }
 
 const parseFacts = (reply: Buffer): BoxFacts => {
@@ -167,11 +176,13 @@ export interface SyncSession {
   list(others: readonly string[], sent: ReadonlyMap<string, Sent>, onBox: Map<string, Signature | null>): Promise<ChangeTimes>
   /**
    * Lists folders with or without signatures, inode change times or the paths of all files, or reads files or links. A run can also ask
-   * after its turn. `problem` is set if the output is incomplete. `starts` lists the change times of the files that mark a command's start.
-   * `job` has the detached command's purpose, the working folder and the files that the command has open for writing.
+   * after its turn. `problem` is set if the output is incomplete.
+   * - `starts`: the change times of the files that mark a command's start, and the detached command's end.
+   * - `open`: the working folder, and the files that are open for writing. It has a problem unless the job's session can be read.
+   * - `overwritten`: the box's list of the detached command's files that syncs have replaced.
    */
   query(
-    request: 'children' | 'names' | 'ctimes' | 'starts' | 'job' | 'paths' | 'read' | 'readlink',
+    request: 'children' | 'names' | 'ctimes' | 'starts' | 'open' | 'overwritten' | 'paths' | 'read' | 'readlink',
     paths: readonly string[],
   ): Promise<{ output: Buffer; problem: string | null }>
   /** Ends the turn. @returns null if a file changed after it was listed; nothing was then applied */

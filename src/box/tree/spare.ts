@@ -8,7 +8,7 @@ import { hashPossibleEquals } from './box-edits.ts'
 import { localHash } from './changes.ts'
 import type { Steps } from './plan.ts'
 import { findProduced } from './producers.ts'
-import type { Turn } from './turn.ts'
+import type { Pairing, Turn } from './turn.ts'
 
 export interface Spared {
   steps: Steps
@@ -22,9 +22,11 @@ const namesOf = (producers: readonly Producer[]): string => {
   return [...new Set(names)].join(' or ')
 }
 
-const adviceFor = (producers: readonly Producer[], slug: string): string => {
-  const stop = producers.some(isDetached) ? `stop it with "leasehold kill ${slug}"` : 'interrupt it'
-  const ifServer = producers.some(({ kind }) => kind === 'job') ? '. If it is a server, start it as a job with "watch: true"' : ''
+const adviceFor = (producers: readonly Producer[], { slug, isLibrary }: Pairing): string => {
+  const kill = isLibrary ? 'killDetached()' : `"leasehold kill ${slug}"`
+  const asServer = isLibrary ? 'with "server: true"' : 'as a job with "watch: true"'
+  const stop = producers.some(isDetached) ? `stop it with ${kill}` : 'interrupt it'
+  const ifServer = producers.some(({ kind }) => kind === 'job') ? `. If it is a server, start it ${asServer}` : ''
   return `wait for that command to end, or ${stop}${ifServer}`
 }
 
@@ -61,7 +63,7 @@ export const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): P
   const describe = (paths: string[], where: string): string => {
     const producers = paths.flatMap((path) => produced.get(path) ?? [])
     const names = someOf(paths.map((path) => (inBox(path) === null ? `${path} (deleted)` : path)))
-    return `${names}, which changed ${where} while ${namesOf(producers)} was running. To send your version, ${adviceFor(producers, pairing.slug)}`
+    return `${names}, which changed ${where} while ${namesOf(producers)} was running. To send your version, ${adviceFor(producers, pairing)}`
   }
   const onBothSides = describe(conflict, 'here, and also in the box')
   if (conflict.length > 0 && !pairing.partial) {

@@ -13,6 +13,7 @@ import { checkAbandoned, findAbandoned, killAdvice } from './abandoned.ts'
 import type { Keeping } from './backup.ts'
 import { checkReturn, type ReturnFacts } from './check-return.ts'
 import { ignoreRulesOf, type RuleChange } from './ignore.ts'
+import { readJobResults } from './job-results.ts'
 import { findOnlyInBox } from './only-in-box.ts'
 import { findProduced } from './producers.ts'
 import { type BoxTree, listTree } from './read-box.ts'
@@ -157,7 +158,9 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const sides = { tree, box, base, listed, baseline: run?.baseline, spared, named: earlier.length > 0 ? new Set<string>() : named }
   const warnings = await saveNewCommits(turn, tree, sides.box.repositories, options)
   const checked: ReturnFacts = { tree, synced, stored: record, edits: run ? 'run' : 'earlier', unfinished }
+  const reportJobResults = by.kind === 'fetch' ? await readJobResults(turn) : undefined
   const { rows, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })
+  if (returned.conflicts.length === 0) returned.incomplete = reportJobResults?.() ?? undefined
   warnings.push(...returned.warnings, ...(await recordReturn(turn, listed, rows)))
   applyChanges(own.sent, rows)
 

@@ -18,6 +18,7 @@ import { type BoxEdits, findBoxEdits, planArchive } from './box-edits.ts'
 import { gitOperationNotes } from './git-operation.ts'
 import { readHead } from './head.ts'
 import { imageCopyWarning } from './image-copy.ts'
+import { noteEndedJob, planOverwritten } from './job-results.ts'
 import { type BoxSurvey, plan, type Steps, surveyBox } from './plan.ts'
 import { readRecord, type SyncRecord, writeRecord } from './record.ts'
 import { isReturning, lockReturn, waitForReturn } from './return-lock.ts'
@@ -92,7 +93,9 @@ const noteReplacement = ({ record, pairing }: Turn, { edited, deleted }: BoxEdit
   writeRecord(pairing.record, { ...readRecord(pairing.record), replacements: record.replacements })
 }
 
-const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, { steps, files: spared }: Spared): ReturnType<typeof planArchive> => {
+type Protected = Awaited<ReturnType<typeof planArchive>> & Pick<Update, 'overwritten'>
+
+const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, { steps, files: spared }: Spared): Promise<Protected> => {
   const edits = await findBoxEdits(turn.session, tree, turn.record, steps)
   const archive = await planArchive(turn, edits, steps)
   await settleUnfinished(turn, tree, { ...edits, signatures: steps.replaced, archive: archive.save?.archive, spared })
@@ -103,7 +106,7 @@ const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, { steps, f
   if (isInstallOutdated) archive.discard.push('.leasehold-install/done')
   // The edits may be those of an install that is still running, or whose client died. That install must run again.
   if (isInstallOutdated || undone.length > 0) archive.discard.push('.leasehold-install/pending')
-  return archive
+  return { ...archive, overwritten: await planOverwritten(turn, archive.save, edits.deleted) }
 }
 
 /** @returns warnings */
@@ -122,12 +125,13 @@ const applySteps = async (
   turn: Turn,
   { tree, isRecordOld, head }: BoxSurvey & { head: Head },
   { steps, files }: Spared,
-  archive: Pick<Update, 'save' | 'discard'>,
+  archive: Pick<Update, 'save' | 'overwritten' | 'discard'>,
 ): Promise<string[] | null> => {
   const { session, record, pairing, run } = turn
   const settingsOf = (one: SyncRecord): string =>
-    JSON.stringify([one.head, one.switches, one.mixedWith, one.foreign, one.unlisted, one.excludes, one.spared])
+    JSON.stringify([one.head, one.switches, one.mixedWith, one.foreign, one.unlisted, one.excludes, one.spared, one.endedJob])
   const before = settingsOf(record)
+  if (!pairing.partial) await noteEndedJob(turn)
   const unexamined = record.spared.filter((path) => pairing.partial && !pairing.partial.paths.includes(path))
   record.spared = [...unexamined, ...files.keys()]
   const isOtherBranch = record.head !== undefined && record.head.branch !== head.branch

@@ -11,11 +11,13 @@ import type { Pairing, Turn } from './turn.ts'
  * @returns why another checkout's files could not be listed; `--sync-back` is then refused until a later sync lists them
  */
 export const takeOver = async ({ session, record, pairing }: Turn, tree: WorkTree, head: Head): Promise<string | null> => {
-  const { history, others, own, isWatched } = await session.facts
+  const { history, others, own, isWatched, job } = await session.facts
   const scope = pairing.partial ? 'partial' : 'whole'
   const relation = record.head ? await relationTo(tree, record.head, head) : 'same'
+  // Like a watch, a declared server serves the new branch.
+  const writers = own.filter((kind) => kind !== 'detached' || job?.purpose?.role !== 'server')
   // The box does not list a run that did not sync, but a spared file shows that one is running.
-  const runningCommands = own.length + Math.min(record.spared.length, 1)
+  const runningCommands = writers.length + Math.min(record.spared.length, 1)
   const { branch, mixedWith } = decideTakeOver(record, { scope, relation, runningCommands, isWatched })
   if (branch !== 'stays') record.head = head
   if (branch === 'changes') record.switches = (record.switches ?? 0) + 1

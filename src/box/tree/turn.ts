@@ -39,6 +39,8 @@ export interface Pairing extends CheckoutEdits {
   waits?: boolean
   /** The box serves all branches of its work tree. */
   isSharedByBranches?: boolean
+  /** Advice then names the library's options. */
+  isLibrary?: boolean
   partial?: PartialSync
   /** For the edits of an unfinished `--sync-back`. */
   keeping: Keeping

@@ -37,17 +37,6 @@ group_runs() {
   return 1
 } 2> /dev/null
 
-# Waits for up to $1 tenths of a second while a test succeeds.
-wait_while() {
-  tenths=$1
-  shift
-  while "$@"; do
-    [ "$tenths" -gt 0 ] || return
-    sleep 0.1 || { sleep 1; tenths=$((tenths - 9)); }
-    tenths=$((tenths - 1))
-  done
-} 2> /dev/null
-
 # The command may have been sent just before its client died.
 end_command() {
   true > "$run/ending"
@@ -82,9 +71,9 @@ print_command() {
   echo "command $whose $2 $target $session $remains $3"
 }
 
-# Prints the history, a line for each running command, and one for each run of another checkout.
+# Prints the history, a line for each running command, one for the last detached command, and one for each run of another checkout.
 # Another checkout's run no longer counts when its client has been silent for a minute.
-# A detached command runs for as long as its session does, and belongs to the checkout that synced last before it started.
+# A detached command belongs to the checkout that synced last before it started.
 print_users() {
   latest='' history='' detached=''
   [ ! -f "$state/list" ] || read -r latest history < "$state/history"
@@ -96,13 +85,17 @@ print_users() {
     elif [ "$owner" != "$checkout" ] && [ "$seen" -gt $(($(date +%s) - 60)) ]; then printf '%s\n' "$about"; fi
   done
   _lh_find_job
-  { [ ! -s "$_lh_job/status" ] && _lh_alive; } || session_processes > /dev/null || return 0
+  read -r job_id program job < "$_lh_job/about" || return 0
+  read -r purpose < "$_lh_job/purpose" || purpose=''
+  job_state=ended
+  ! job_runs || job_state=running
+  printf '%s\n' "job $job_id $job_state ${job:-$program} $purpose"
+  [ $job_state = running ] || return 0
   [ -f "$_lh_job/checkout" ] || echo "${latest:-$checkout}" > "$_lh_job/checkout"
   read -r owner < "$_lh_job/checkout" || return 0
   detached=other
   [ "$owner" = "$checkout" ] || { echo detached; return; }
   detached=own
-  read -r _ program job < "$_lh_job/about"
   printf '%s\n' "own detached ${job:-$program} $_lh_job/began"
 } 2> /dev/null
 

@@ -45,7 +45,7 @@ export const reportSyncBack = async (
 ): Promise<void> => {
   if (!('why' in syncedBack)) return
   cli.say(`--sync-back failed: ${syncedBack.why}`)
-  if (isGone(lease)) return
+  if (isGone(lease) || syncedBack.state === 'final') return
   const copy = `leasehold cp ${lease.slug}:PATH .`
   const byHand = `Copy the files that you need with "${copy}". Edits that a sync replaced are in the box's ${stateFolder}/replaced-*.tar`
   if (syncedBack.state !== 'failed') return cli.say(byHand)
@@ -79,9 +79,11 @@ const adviseFollowing = ({ cli, handle, options }: Run): void => {
   const results = required === '' ? 'its output' : 'its output and files'
   // A reused box serves later runs, and may have a database.
   const toEnd = reuse === undefined ? `release the lease with "leasehold stop ${id}"` : `stop the command with "leasehold kill ${id}"`
+  // Without a download, --stop would delete the command's files with the box.
+  const toCollect = required === '' ? ' --download PATH --stop". Omit --download if you need none of its files' : ' --stop"'
   const advice =
     handle.isOwn && !keep
-      ? `to wait for the command, get ${results}, and then delete the box, run "${follow} --stop"`
+      ? `to wait for the command, get its output and files, and then delete the box, run "${follow}${toCollect}`
       : `get ${results} with "${follow}", ${toEnd}`
   if (downloads === '') handle.holder.reporter.info(advice)
   else cli.say(required === '' ? `${advice}. If the command produces the default downloads, give logs${downloads} too` : advice)
@@ -235,7 +237,9 @@ const notReleasedText = (context: Run, result: RunResult): string => {
     return `lease ${lease.id} was not released. ${end}. ${next} it with ${stopAdvice(lease)}`
   const missing = result.downloaded.state === 'failed' ? result.downloaded.missing : []
   const present = options.downloads.filter((path) => !missing.includes(path))
-  const again =
-    options.downloads.length === 0 ? '' : `download with "${copyCommand(context, result, present.length > 0 ? present : ['PATH'])}", `
-  return `lease ${lease.id} was not released. ${end}. Inspect the box with "leasehold ssh ${name}", ${again}or delete it with ${stopAdvice(lease)}`
+  const steps = [`Inspect the box with "leasehold ssh ${name}"`]
+  if (options.downloads.length > 0) steps.push(`download with "${copyCommand(context, result, present.length > 0 ? present : ['PATH'])}"`)
+  // A reused box serves later runs, and may have a database.
+  if (lease.reuse === undefined) steps.push(`delete it with ${stopAdvice(lease)}`)
+  return `lease ${lease.id} was not released. ${end}. ${new Intl.ListFormat('en', { type: 'disjunction' }).format(steps)}`
 }

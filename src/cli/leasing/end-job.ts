@@ -1,4 +1,5 @@
 /** What `logs --follow` does with `--download` and `--stop`, and what it tells the user about a box that stays. */
+import { openFilesText } from '../../box/detached/open-files.ts'
 import { someOf } from '../../box/transfer/report.ts'
 import { newDownloadFolder } from '../../box/tree/pairing.ts'
 import { copyUnsavedAdvice } from '../../box/tree/unsaved-edits.ts'
@@ -24,17 +25,20 @@ const reasonTexts: Partial<Record<LeaveReason, string>> = {
   retained: 'its box is retained',
 }
 
-const whyLeft = (handle: LeaseHandle, reason: LeaveReason, { downloaded, leftRunning }: Collected): string => {
+const whyLeft = (handle: LeaseHandle, reason: LeaveReason, { downloaded, leftRunning, open }: Collected): string => {
   const { id } = handle.lease
   const stop = stopAdvice(handle.lease)
+  // A reused box serves later runs, and may have a database.
+  const orDelete = handle.lease.reuse === undefined ? `, or delete the box and its files with ${stop}` : ''
   if (reason === 'held') return `a hold or a keep label protects its box; see "leasehold explain ${id}"`
   if (leftRunning.length > 0) {
     const running = `${downloaded.state === 'failed' ? 'the download failed, and ' : ''}the job has left ${someOf(leftRunning)} running`
     return `${running}. Repeat this command once that has ended, or after "leasehold kill ${id}"`
   }
+  if (reason === 'busy' && open.length > 0) return `${openFilesText(open)}. Repeat this command once the writing has ended${orDelete}`
   if (reason === 'busy') return 'another command is using its box; repeat this command once that has ended'
   if (reason !== 'unsaved') return `${reasonTexts[reason] ?? `its box is ${reason}`}; ${stop} deletes the box`
-  if (downloaded.state === 'failed') return `the download failed. Fix that and repeat this command, or delete the files with ${stop}`
+  if (downloaded.state === 'failed') return `the download failed. Fix that and repeat this command${orDelete}`
   const results = otherResults(handle)
   const paths = [...new Set(results.flatMap(unsavedPaths))]
   return `its box has unsaved results: ${unsavedText(results)}. ${copyUnsavedAdvice(id, paths)}${thenDelete(handle.lease)}`

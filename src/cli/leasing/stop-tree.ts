@@ -33,7 +33,7 @@ const detachedInBox = async (holder: Holder, lease: LeaseView): Promise<'none' |
     const signal = AbortSignal.timeout(checkMs)
     const connection = await connect(holder, lease, { signal, isReading: true, failedSetup: 'warn' })
     const detached = await readDetached(connection, { signal }).finally(() => connection.close())
-    return detached?.state === 'running' ? 'unread' : 'none'
+    return detached?.isRunning ? 'unread' : 'none'
   } catch (error) {
     if (hasCode(error, 'box_dead')) return 'none'
     holder.reporter.warn(`could not read ${lease.id}: ${messageOf(error)}`)

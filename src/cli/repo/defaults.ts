@@ -110,7 +110,8 @@ const exclusions = [
 const overriddenKeys = (cli: Cli, flags: Flags, job: RepoOptions): string[] =>
   exclusions.flatMap(({ flag, value, typed, keys }) => {
     const found = flags[flag] === value ? keys.filter((key) => job[key]) : []
-    if (found.length > 0) cli.say(`${typed} overrides the job's ${found.join(' and ')}`)
+    const instead = found.includes('ports') ? '; forward a port with "leasehold tunnel LEASE PORT"' : ''
+    if (found.length > 0) cli.say(`${typed} overrides the job's ${found.join(' and ')}${instead}`)
     return found
   })
 

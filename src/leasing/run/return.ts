@@ -25,8 +25,8 @@ export type Downloaded =
 
 export type SyncedBack = (
   | { state: 'saved' | 'not-wanted' }
-  /** The edits are still in the box. After `refused`, a retry would not help. */
-  | { state: 'failed' | 'refused'; why: string }
+  /** The edits are still in the box. After `refused` and `final`, a retry would not help, and `final` has the next step in `why`. */
+  | { state: 'failed' | 'refused' | 'final'; why: string }
 ) & {
   /** Set if the box's edits were read. */
   edits?: Returned['state']
@@ -43,7 +43,8 @@ export const returnEdits = async ({ holder }: LeaseHandle, connection: Connectio
   try {
     const returned = await syncBack(holder, connection, options)
     if ('refusal' in returned) return { state: 'refused', why: returned.refusal }
-    if (returned.conflicts.length > 0) return { state: 'failed', why: returned.summary, edits: returned.state }
+    if (returned.conflicts.length > 0) return { state: returned.isFinal ? 'final' : 'failed', why: returned.summary, edits: returned.state }
+    if (returned.incomplete) return { state: 'final', why: returned.incomplete.why, edits: returned.state }
     const changes = returned.written.length + returned.deleted.length
     if (changes === 0 && returned.summary !== '') holder.reporter.info(returned.summary)
     return { state: 'saved', edits: returned.state, changes }

@@ -41,7 +41,8 @@ export interface Started extends Ready {
   close(): void
 }
 
-type StartOptions = Pick<RunOptions, 'download' | 'renewal' | 'job'> & Omit<CommandOptions, 'variables' | 'subfolder' | 'processFile'>
+type StartOptions = Pick<RunOptions, 'download' | 'renewal' | 'job' | 'watch'> &
+  Omit<CommandOptions, 'variables' | 'subfolder' | 'processFile'>
 
 export const below = (subfolder: string, paths: readonly string[]): string[] => paths.map((path) => posix.join(subfolder, path))
 
@@ -52,11 +53,12 @@ const outlastPauses = async (handle: LeaseHandle, { renewal }: StartOptions): Pr
   handle.lease = await raiseIdleTimeout(holder, handle.lease)
 }
 
-const downloadingRun = ({ holder }: LeaseHandle, { tree }: Ready, { job, words }: StartOptions): DownloadingRun => ({
+const downloadingRun = ({ holder }: LeaseHandle, { tree }: Ready, { job, words, watch }: StartOptions): DownloadingRun => ({
   checkout: callersCheckout(holder),
   name: job ?? programName(words),
   client: tree?.client,
   processFile: tree?.processFile,
+  watches: watch !== undefined,
 })
 
 /** Takes over the prepared tree, also if it throws. @param signal aborts this step; `options.signal` terminates the command */

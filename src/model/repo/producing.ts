@@ -2,26 +2,39 @@
 import { compareFile, type Hash } from './compare.ts'
 import type { SyncSteps } from './sync.ts'
 
-/** What a detached command is for. Only `watch` makes it a server. */
+/** What a detached command is for. Only `watch`, or `server` in the library, makes it a server. */
 export interface Purpose {
   role: 'job' | 'server'
   /** Paths and patterns below the working folder. */
   downloads: readonly string[]
 }
 
+/** A box's last detached command. It is `running` while its supervisor or a process of its session is. */
+export interface LastJob {
+  id: string
+  /** Its job or program. */
+  name: string
+  state: 'running' | 'ended'
+  /** Versions up to 0.6 did not record it. */
+  purpose: Purpose | undefined
+}
+
 /** A running command of the syncing checkout whose files are fetched later. */
 export interface Producer {
-  /** `follower`: a waiting `logs --download`. `unknown`: a detached command whose purpose or open files cannot be read. */
-  kind: Purpose['role'] | 'unknown' | 'download' | 'follower'
+  /**
+   * `download`, `watch`: an attached run with a download, without or with a watch. `follower`: a waiting `logs --download`.
+   * `unknown`: a detached command whose purpose or open files cannot be read.
+   */
+  kind: Purpose['role'] | 'unknown' | 'download' | 'watch' | 'follower'
   /** Its job or program. */
   name: string
   /** A change time in the box, which sorts as text. Empty if it is unknown, so that every change is later. */
   beganAt: string
-  /** Whether it has the file open for writing, or the file is among its downloads. */
+  /** Whether the file is among its downloads or, for a detached command, open for writing. */
   claims: (path: string) => boolean
 }
 
-export const isDetached = ({ kind }: Producer): boolean => kind !== 'download' && kind !== 'follower'
+export const isDetached = ({ kind }: Producer): boolean => kind === 'job' || kind === 'server' || kind === 'unknown'
 
 export interface ChangedFile {
   path: string
@@ -32,13 +45,28 @@ export interface ChangedFile {
 }
 
 const mayHaveWritten = ({ kind, claims }: Producer, { path, isOtherRuns }: ChangedFile): boolean => {
-  if (kind === 'server' || kind === 'follower') return claims(path)
+  if (kind === 'server' || kind === 'watch' || kind === 'follower') return claims(path)
   return kind !== 'job' || claims(path) || !isOtherRuns
 }
 
 /** The commands for which a sync leaves a file that has changed in the box. */
 export const producersOf = (producers: readonly Producer[], file: ChangedFile): Producer[] =>
   producers.filter((one) => (file.changedAt === undefined || file.changedAt >= one.beganAt) && mayHaveWritten(one, file))
+
+export interface JobSpan {
+  /** As in `Producer`. */
+  beganAt: string
+  /** Undefined while the job runs, or if its end is unknown. */
+  endedAt: string | undefined
+  /** A sync or a fetch has seen all the box's changes since the job's end. */
+  isSettled: boolean
+}
+
+/** Whether a file may have changed while the job ran, whichever command wrote it. @param changedAt undefined for a deleted file */
+export const changedDuring = ({ beganAt, endedAt, isSettled }: JobSpan, changedAt: string | undefined): boolean => {
+  if (changedAt === undefined) return !isSettled
+  return changedAt >= beganAt && (endedAt === undefined || changedAt <= endedAt)
+}
 
 /**
  * - `accept`: both sides are equal. The file is recorded as sent, but not replaced, because the command may have it open.

@@ -42,6 +42,8 @@ export interface DownloadingRun {
   processFile?: string | undefined
   /** It only waits for a detached command, and writes nothing itself. */
   isFollower?: true
+  /** It has a watch, so only the download's paths are its results. */
+  watches?: boolean
 }
 
 export type Unsaved =

@@ -61,7 +61,7 @@ export const backgroundServer = async (box, flags) => {
   const server = await detachJob(box, flags, 'timeout 600 sleep 600 > /dev/null 2>&1 &')
   expect(await server.collect()).toMatchObject({ status: 0, err: expect.stringContaining('sleep (process') })
   const second = await box.cli(['run', '--id', server.id, '--detach', '--', 'true'])
-  expect(second).toMatchObject({ status: 2, err: expect.stringContaining('--replace') })
+  expect(second).toMatchObject({ status: 2, err: expect.stringMatching(/\(sh, started \d.* ago\).*omit --detach.*--replace/) })
   expect((await server.ok(`kill ${server.id}`)).out).toContain('Stopped')
   await server.collect()
   expect(await server.state()).toBe('released')

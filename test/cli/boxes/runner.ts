@@ -7,6 +7,9 @@ import { readDetached } from '../../../src/box/detached/index.ts'
 import { createLink } from '../../../src/box/link.ts'
 import { detachInBox, runInBox, syncBackOnly } from '../../../src/leasing/run/index.ts'
 import { hex } from '../../../src/lib/ids.ts'
+import { exec } from '../../../src/library/commands.ts'
+import { detachedOf } from '../../../src/library/detached.ts'
+import { editRecorder } from '../../../src/library/edits.ts'
 import { filesOf } from '../../../src/library/files.ts'
 import { markedCommands } from '../../../src/lib/remote/marked.ts'
 import { openClaims } from '../../../src/store/claims.ts'
@@ -54,6 +57,7 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
       acquire: async () => ({ kind: 'acquired', use }),
       use: async () => use,
       mark: async () => {},
+      keepUntilTtl: async () => {},
       checkTimeout() {},
       endsAt: () => Infinity,
       ...more,
@@ -92,9 +96,10 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
     }
     return enter(runInBox, { ...options, words: ['sh', '-ec', script], stdio, supervise })
   }
+  const removeJobLater = () => onTestFinished(() => rmSync(`/tmp/.leasehold-${lease.id}`, { recursive: true, force: true }))
   /** @returns also `read`, which waits for the command's end for up to so many seconds */
   const detach = async (script, options = {}) => {
-    onTestFinished(() => rmSync(`/tmp/.leasehold-${lease.id}`, { recursive: true, force: true }))
+    removeJobLater()
     const { said } = await enter(detachInBox, { ifRunning: 'fail', ...options, words: ['sh', '-ec', script] })
     const read = (waitSeconds) => {
       const { use } = connect({})
@@ -102,12 +107,36 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
     }
     return { said, read }
   }
-  /** The file methods of a `Box`. */
+  /** The methods of a `Box` for files and commands. Its commands are scripts. */
   const library = () => {
-    const { handle, use, lines } = connect({})
-    const call = (_signal, _code, work) => work(new AbortController().signal)
-    const files = filesOf({ handle, context: handle.holder, connection: use.connection, call, calls: 2, variables: {} })
-    return { ...files, sync: (options) => files.sync(folder, options), lines }
+    const { handle, use: inUse, lines } = connect({})
+    const { connection } = inUse
+    const use = {
+      handle,
+      context: handle.holder,
+      connection,
+      call: (_signal, _code, work) => work(new AbortController().signal),
+      calls: 2,
+      subfolder: '',
+      variables: {},
+      failedDownloads: new Map(),
+      replacements: { prepare() {}, since: async () => false },
+      edits: editRecorder(handle.holder, connection),
+    }
+    const [files, detached] = [filesOf(use), detachedOf(use)]
+    onTestFinished(() => connection.close())
+    return {
+      ...files,
+      ...detached,
+      sync: (options) => files.sync(folder, options),
+      syncBack: () => files.syncBack({ folder }),
+      exec: (script) => exec(use, ['sh', '-ec', script]),
+      startDetached(script, options) {
+        removeJobLater()
+        return detached.startDetached(['sh', '-ec', script], options)
+      },
+      lines,
+    }
   }
   return {
     run,

@@ -254,7 +254,7 @@ const local = [
   ['a new lease', [warm], 'run stop'],
   ['a new box for reuse', ['run --reuse dev -- true'], 'stop'],
   ['a kept run', ['run --keep -- true'], 'run stop'],
-  ['a detached run', ['run --detach -- echo ran'], 'logs'],
+  ['a detached run', ['run --detach -- echo 1 > result'], 'logs'],
   ['a kept, detached run', ['run --keep --detach -- echo ran'], { direct: 'stop logs' }],
   ['no detached command', [warm, 'logs one'], 'run'],
   ['a second detached command', [detach, 'run --id one --detach -- true'], 'kill'],

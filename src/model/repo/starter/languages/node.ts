@@ -20,6 +20,14 @@ const browserSuites = (files: Files, scripted: Suite[]): Suite[] => {
     .map(({ command, tool }) => ({ tests: `the browser tests of ${tool}`, command: `npx ${command}`, runBy: new RegExp(tool) }))
 }
 
+/** Most `start` scripts run a production build, but these commands are development servers. */
+const devServers = /\b((ng|nx|webpack|vue-cli-service) serve|(react-scripts|docusaurus) start)\b/
+
+const devScript = (scripts: ReadonlyMap<string, string>): string | undefined => {
+  if (scripts.has('dev')) return 'dev'
+  return devServers.test(scripts.get('start') ?? '') ? 'start' : undefined
+}
+
 export const node: Language = {
   name: 'JavaScript',
   manifests: ['package.json'],
@@ -39,6 +47,7 @@ export const node: Language = {
     const { name, lockfile, providedBy, install } = nodeManagerOf(files.read, workflow)
     const scripts = manifestScripts(files.read('package.json'))
     const { script, others, notes } = testScript(scripts, 'package.json', `${name} run`)
+    const dev = devScript(scripts)
     const members = membersOf(files, '')
     const tested = members.filter((folder) => manifestScripts(files.read(`${folder}/package.json`)).has('test'))
     const isGuess = !script && tested.length > 0
@@ -54,7 +63,7 @@ export const node: Language = {
       replacedBy: new RegExp(`^${name}( (ci|i|install))?( +--(?!global)\\S+)*$`),
       accepts: new RegExp(`^${name}\\b(?!.* (-g|--global))|^npm (i|install) (-g|--global) (?!npm|pnpm|yarn|corepack)|^playwright install`),
       test: script ? own : (isGuess && workspace) || null,
-      ...(scripts.has('dev') && { dev: `${name} run dev` }),
+      ...(dev && { dev: `${name} run ${dev}` }),
       isGuess,
       script,
       others: [...others, ...browserSuites(files, others)],
