@@ -14,6 +14,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Deletions or expiry are stopped. "leasehold status" says why.
+      - alert: LeaseholdBackendFailing
+        expr: max by (project, backend, work) (leasehold_backend_failing) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The {{ $labels.work }} of backend {{ $labels.backend }} keep failing. "leasehold status" has the provider's reason.
       - alert: LeaseholdFreezeOld
         # The range keeps a coordinator's restart from resetting "for".
         expr: max(max_over_time(leasehold_freezes[15m])) > 0

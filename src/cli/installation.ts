@@ -1,7 +1,9 @@
 /** `leasehold admin installation`: shows the database's identity, and adopts or forks a copy. */
 import type { Command } from 'commander'
 import type { InstallationView } from '../model/wire/installation.ts'
-import { act, type Cli } from './support/cli.ts'
+import { ApiError } from '../client/errors.ts'
+import type { AdoptionPreview } from '../model/sweep/newer.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { printable, relative } from './output/text.ts'
@@ -36,6 +38,32 @@ const describe = (cli: Cli, view: InstallationView): string => {
   return `${head}\n${stops}\nIf this database is the primary: leasehold admin installation adopt --original-is-stopped --reason TEXT\nIf another database is:          leasehold admin installation fork --reason TEXT\n`
 }
 
+const previewText = (cli: Cli, { effects, newer }: AdoptionPreview): string => {
+  const lines = effects.map((effect) => `${printable(effect)}\n`).join('')
+  if (newer.length === 0) return lines || 'Adoption deletes and holds nothing.\n'
+  const table = cli.table(
+    [
+      { title: 'SLUG', cell: (one) => one.slug },
+      { title: 'PROJECT', cell: (one) => one.project },
+      { title: 'MACHINE', cell: (one) => one.target },
+      { title: 'OWNER AND DEADLINE', cell: (one) => one.details },
+    ],
+    newer,
+  )
+  return `${lines}Newer than the backup, and not deleted without "leasehold discard". Their backstops keep running unless they are held:\n${table}`
+}
+
+/** Prints an adoption's preview, which arrives with the error that asks for confirmation. */
+const withoutPreview = (cli: Cli, flags: Flags, error: unknown): unknown => {
+  const preview = error instanceof ApiError ? (error.answer['preview'] as AdoptionPreview | undefined) : undefined
+  if (preview === undefined || flags.json) return error
+  cli.io.out(previewText(cli, preview))
+  return usageError(
+    'nothing was changed, because confirmation is required: two coordinators with the same identity can delete each other’s resources. ' +
+      'Make sure that no coordinator uses the other database, then add --original-is-stopped. To keep using the other database, fork this one instead',
+  )
+}
+
 const defineShow = (command: Command, cli: Cli): void => {
   withJson(withConnection(command))
   examples(command, 'admin installation', 'admin installation --json')
@@ -62,7 +90,10 @@ const defineAct = (
       ...(flags['always'] ? { when: 'always' } : {}),
       ...(flags['originalIsStopped'] ? { original: 'stopped' } : {}),
     }
-    const { installation } = (await client.call<Answer>('POST', given.path, { body })).body
+    const answer = await client.call<Answer>('POST', given.path, { body }).catch((error: unknown) => {
+      throw withoutPreview(cli, flags, error)
+    })
+    const { installation } = answer.body
     if (installation.warning !== undefined) cli.warn(installation.warning)
     cli.show(flags, installation, given.told)
   })

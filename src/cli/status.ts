@@ -155,6 +155,10 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, m
   // An older coordinator sends none of these.
   const { review, caps = [], notificationTroubles = [], applicationTroubles = [], failingBackends = [] } = status as Partial<StatusView>
   const fields = cli.fields([
+    ...failingBackends.map(({ project, backend, work = 'reads', since, error }): [string, string] => [
+      'failing',
+      printable(`${work} of backend ${project}/${backend}, first failure ${relative(since, now)}: ${error}; see "leasehold doctor"`),
+    ]),
     ['coordinator', `${overview.coordinator}, version ${status.version}, installation ${status.installation}`],
     ['database', status.database],
     [
@@ -171,10 +175,6 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, m
     ['next', overview.next],
     ['open findings', status.counts.findings],
     ['needs review', review ? reviewSummary(review) : status.forPerson.join(', ')],
-    ...failingBackends.map(({ project, backend, since, error }): [string, string] => [
-      'failing',
-      printable(`sweeps of backend ${project}/${backend}, first failure ${relative(since, now)}: ${error}; see "leasehold doctor"`),
-    ]),
     ...notificationTroubles.map((one): [string, string] => ['notifications', printable(`${one.target}: ${one.message}`)]),
     ...applicationTroubles.map(({ application, message }): [string, string] => [
       'failing',

@@ -61,6 +61,10 @@ const awaitDeletion = async (holder: Holder, before: LeaseView, released: LeaseV
   })
   if (final) {
     await holder.keeper.settle(lease)
+    const { hidden } = lease.cleanup
+    // A caller that waits for the verification reports its result itself.
+    if (hidden !== undefined && options.wait !== 'verified')
+      holder.reporter.warn(`the provider hid the box of ${lease.id} instead of deleting it: ${hidden}`)
     return { code: 'deleted', lease }
   }
   if (isAccepted(lease)) {

@@ -25,6 +25,9 @@ export const machineEnds: Record<MachineKind, string> = {
   orphan: 'a sweep in delete mode',
 }
 
+/** How many machines a list by end compares. A forecast can take many reads, so a short page compares fewer. */
+export const comparedByEnd = (limit: number): number => Math.min(500, Math.max(100, limit * 10))
+
 export const toMicros = (amount: number): number => Math.round(amount * 1e6)
 const fromMicros = (micros: number): number => Math.round(micros) / 1e6
 

@@ -10,6 +10,7 @@ import type { Selectable, Updateable } from 'kysely'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
 import type { AttemptsTable } from './schema/attempts.ts'
 import type { Session, Store, Tx } from './store.ts'
+import { requestSweepOf } from './cleanups.ts'
 
 export type AttemptRow = Selectable<AttemptsTable>
 
@@ -171,6 +172,16 @@ export const keepingRecordOf = <Fallback>(
   discard: discardOf(attempt),
 })
 
+/** The longer of the backend's `visibilitySeconds` and the longest that the attempt has seen. */
+export const visibilityOf = ({ requested }: Pick<AttemptRow, 'requested'>, { visibilitySeconds }: { visibilitySeconds: number }): number =>
+  Math.max(visibilitySeconds, (JSON.parse(requested ?? '{}') as Partial<Requested>).visibilitySeconds ?? 0)
+
+/** The columns that record a longer `visibilitySeconds`. An attempt of an early version has no request to record it in. */
+export const withVisibility = (attempt: Pick<AttemptRow, 'requested'>, timing: { visibilitySeconds: number }): { requested?: string } =>
+  attempt.requested === null
+    ? {}
+    : { requested: JSON.stringify({ ...(JSON.parse(attempt.requested) as Requested), visibilitySeconds: visibilityOf(attempt, timing) }) }
+
 /** Adds companions to an attempt, or replaces their records. It needs no fence: the ids are true whoever holds the instance's lock. */
 export const recordMembers = async (
   tx: Tx,
@@ -191,10 +202,13 @@ export const recordBackstop = async (
   values: Pick<AttemptRow, 'backstop' | 'backstop_at'>,
 ): Promise<void> => {
   const query = tx.db.updateTable('attempts').set(values)
-  await query
+  const attempt = await query
     .where('instance_id', '=', instanceId as AttemptRow['instance_id'])
     .where('immutable_id', '=', identity.immutableId)
-    .execute()
+    .returning(['project', 'backend', 'requested'])
+    .executeTakeFirst()
+  // The finding of a machine that is newer than a backup names its backstop, and only a sweep rewrites that.
+  if (attempt && isNewerThanBackup(attempt)) await requestSweepOf(tx, [{ project: attempt.project, name: attempt.backend }])
 }
 
 /** When a backstop that could not be postponed destroys the machine, in ms; null if there is none such, or the machine is gone. */

@@ -25,7 +25,10 @@ export const findBackend = (session: Session, project: string, name: string): Pr
   session.db.selectFrom('backends').selectAll().where('project', '=', project).where('name', '=', name).executeTakeFirst()
 
 /** @returns false when the name is taken, by a draining backend too. */
-export const insertBackend = async (tx: Tx, row: Omit<BackendRow, 'created_at' | 'deleted_at' | 'check_due_at'>): Promise<boolean> => {
+export const insertBackend = async (
+  tx: Tx,
+  row: Omit<BackendRow, 'created_at' | 'deleted_at' | 'check_due_at' | 'health'>,
+): Promise<boolean> => {
   if (row.is_default) await clearDefault(tx, row.project)
   const result = await tx.db
     .insertInto('backends')

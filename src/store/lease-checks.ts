@@ -25,6 +25,9 @@ export const backendsToCheck = ({ db }: Session, now: number): Promise<BackendRo
     )
     .execute()
 
+export const hasLeasedMachine = async (session: Session, backend: BackendRow): Promise<boolean> =>
+  (await leasedMachines(session, backend, '', 1)).length > 0
+
 /** Takes a due check for this replica by scheduling the next one. @returns false if another replica was first */
 export const claimCheck = async (tx: Tx, { project, name }: BackendRow, intervalMs: number): Promise<boolean> => {
   const { numUpdatedRows } = await tx.db

@@ -2,7 +2,8 @@
 import { uuidv7Hex } from '../lib/ids.ts'
 import type { AttemptId } from '../model/ids.ts'
 import { readEvidence, type RecordedVerdict } from '../model/findings/evidence.ts'
-import { attemptsOf, neverEnded, type AttemptRow } from './attempts.ts'
+import type { Requested } from '../model/keeping/record.ts'
+import { attemptsOf, isNewerThanBackup, neverEnded, type AttemptRow } from './attempts.ts'
 import type { FindingRow } from './findings.ts'
 import { ledgerByRef } from './ledger.ts'
 import type { Session, Tx } from './store.ts'
@@ -60,6 +61,26 @@ export const unrecordedMachines = async ({ db }: Session): Promise<FindingRow[]>
     .execute()
   const byMachine = new Map(rows.filter((row) => isUnrecorded(row)).map((row) => [`${row.scope} ${row.target_id}`, row]))
   return [...byMachine.values()]
+}
+
+/** Whether the attempt is of a newer group that got its project only because that swept first. */
+export const hasGuessedProject = ({ requested }: Pick<AttemptRow, 'requested'>): boolean => {
+  const asked = JSON.parse(requested ?? '{}') as Partial<Requested>
+  return asked.isNewerThanBackup === true && asked.isProjectLabelled !== true
+}
+
+/** The open findings about recorded newer groups, with their attempts and slugs. */
+export const newerFindings = async ({ db }: Session): Promise<(FindingRow & Pick<AttemptRow, 'requested'> & { slug: string })[]> => {
+  const rows = await db
+    .selectFrom('findings')
+    .innerJoin('attempts', 'attempts.id', 'findings.attempt_id')
+    .innerJoin('ledger', 'ledger.ref', 'attempts.ref')
+    .selectAll('findings')
+    .select(['attempts.requested', 'ledger.owner_name as slug'])
+    .where('findings.state', '=', 'open')
+    .where('findings.code', '=', 'protected')
+    .execute()
+  return rows.filter(isNewerThanBackup)
 }
 
 /**

@@ -191,6 +191,9 @@ export const markGone = async (tx: Tx, items: readonly (Verification & { row: Re
   )
 }
 
+/** The provider hid the box instead of deleting it. A `gone` removal has no other use for `closed_reason`. */
+export const markHidden = (tx: Tx, row: RemovalRow, why: string): Promise<void> => set(tx, row, { closed_reason: why })
+
 /** One removal's verification also finishes the exhausted removals of the same attempts. */
 export const closeGivenUp = async (tx: Tx, attemptIds: readonly string[]): Promise<void> => {
   if (attemptIds.length === 0) return

@@ -80,6 +80,7 @@ export interface MachineRow extends PriceColumns {
   resource_key: string
   /** Null for an orphan. */
   instance_id: string | null
+  scope: string
 }
 
 export interface MachineFilter {
@@ -90,6 +91,13 @@ export interface MachineFilter {
   order: 'asc' | 'desc'
   limit: number
   offset: number
+  /** For the order by end: the accounts (`*`: all) and the hold targets whose deletion is blocked without an end time. */
+  blocked?: Blocked
+}
+
+export interface Blocked {
+  scopes: readonly string[]
+  targets: readonly string[]
 }
 
 const ownerName = sql`coalesce((select shown from owner_names n where n.owner = machines.owner), owner)`
@@ -105,7 +113,7 @@ const sortColumns: Record<Exclude<MachineSort, 'owner' | 'end'>, string> = {
 export type MachineMatch = Pick<MachineFilter, 'kind' | 'owner' | 'search'>
 
 const matching = (project: string | null, filter: MachineMatch): RawBuilder<unknown> => {
-  const common = sql`a.id as attempt_id, a.project, a.backend, a.price_micros, a.price_currency, a.price_source,
+  const common = sql`a.id as attempt_id, a.scope, a.project, a.backend, a.price_micros, a.price_currency, a.price_source,
     case when a.host is not null then 1 else 0 end as hosted`
   const pattern = `%${filter.search?.toLowerCase().replace(/[!%_]/g, '!$&')}%`
   const conditions = [
@@ -141,18 +149,31 @@ export const matchingSums = async (
   return (await query.execute(db)).rows
 }
 
+const isBlocked = (session: Session, { scopes, targets }: Blocked = { scopes: [], targets: [] }): RawBuilder<unknown> => {
+  if (scopes.includes('*')) return sql`1`
+  const isAmong = (column: string, values: readonly string[]): RawBuilder<unknown>[] =>
+    values.length === 0 ? [] : [sql`${sql.ref(column)} in ${among(session, values)}`]
+  const ofHolds = ['subject', 'instance_id', 'resource_key', 'project', 'scope'].flatMap((column) => isAmong(column, targets))
+  return sql`case when ${sql.join([sql`kind = 'retained'`, ...isAmong('scope', scopes), ...ofHolds], sql` or `)} then 1 else 0 end`
+}
+
 const orderOf = ({ sort, order }: MachineFilter): RawBuilder<unknown> => {
   const direction = order === 'asc' ? sql`asc` : sql`desc`
   // Only a forecast knows a machine's end. This order takes the likeliest machines of each kind in turn.
   if (sort === 'end')
-    return sql`row_number() over (partition by kind order by coalesce(expires_at, started_at) ${direction}, native_id, subject)`
+    return sql`blocked, row_number() over (partition by blocked, kind order by coalesce(expires_at, started_at) ${direction}, native_id, subject)`
   return sql`${sort === 'owner' ? ownerName : sql.ref(sortColumns[sort])} ${direction} nulls last`
 }
 
-export const listMachineRows = async ({ db }: Session, project: string | null, filter: MachineFilter): Promise<MachineRow[]> => {
-  const query = sql<MachineRow>`select * from ${matching(project, filter)}
+export const listMachineRows = async (
+  session: Session,
+  project: string | null,
+  filter: MachineFilter,
+): Promise<(MachineRow & { blocked: number })[]> => {
+  const query = sql<MachineRow & { blocked: number }>`
+    select * from (select *, ${isBlocked(session, filter.blocked)} as blocked from ${matching(project, filter)}) machines
     order by ${orderOf(filter)}, native_id, subject limit ${filter.limit} offset ${filter.offset}`
-  return (await query.execute(db)).rows
+  return (await query.execute(session.db)).rows
 }
 
 /** @param keys ids of leases or instances, or resource keys */

@@ -7,6 +7,7 @@ tests:
     input_series:
       - { series: 'up{job="leasehold"}', values: 1x600 }
       - { series: leasehold_stops, values: 0x600 }
+      - { series: leasehold_backend_failing, values: 1x580 stale }
       - { series: leasehold_removal_oldest_age_seconds, values: 60x600 }
       - { series: 'leasehold_reclaim_seconds_bucket{provider="aws",le="300"}', values: 0+1x600 }
       - { series: 'leasehold_reclaim_seconds_bucket{provider="aws",le="3600"}', values: 0+1x600 }
@@ -29,6 +30,7 @@ tests:
     input_series:
       - { series: 'up{job="leasehold"}', values: 0x600 }
       - { series: leasehold_stops, values: 1x600 }
+      - { series: leasehold_backend_failing, values: 1x600 }
       - { series: leasehold_removal_oldest_age_seconds, values: 4000x600 }
       - { series: 'leasehold_reclaim_seconds_bucket{provider="aws",le="300"}', values: 0x600 }
       - { series: 'leasehold_reclaim_seconds_bucket{provider="aws",le="3600"}', values: 0+1x600 }
@@ -45,4 +47,4 @@ tests:
       - { series: leasehold_runner_failures_total, values: 0+1x600 }
       - { series: leasehold_runner_job_timeouts_total, values: 0+1x600 }
     promql_expr_test:
-      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 49h, exp_samples: [{ labels: '{}', value: 15 }] }
+      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 49h, exp_samples: [{ labels: '{}', value: 16 }] }

@@ -67,6 +67,7 @@ eachStore('reads for the dashboard', (openStore) => {
     const { machines } = await get('machines?sort=name&order=asc')
     const listed = (await leases('forecast=true')).toSorted((a, b) => a.slug.localeCompare(b.slug))
     expect(listed.map(({ forecast }) => forecast.deletion)).toEqual(machines.map(({ forecast }) => forecast.deletion))
+    expect(listed.map(({ held }) => held)).toEqual([true, undefined, true, undefined])
     expect((await get('holds')).holds.map(({ targetName }) => targetName).toSorted()).toEqual(['held', 'postponed'])
   })
 
@@ -89,6 +90,20 @@ eachStore('reads for the dashboard', (openStore) => {
     expect([ids.length, new Set(ids).size, ids.at(-1)]).toEqual([105, 105, lease.id])
   })
 
+  it('finds the next deletion behind more frozen machines than it compares', async () => {
+    const { lease } = await bench.lease({ ttlSeconds: 7200, idleTimeoutSeconds: 7200 })
+    await bench.engine.stop(0)
+    const scope = 'scripted:frozen'
+    const seeding = { owner: 'ci', provider: lease.provider, backend: lease.backend, scope, createdAgoMs: 0, endsInMs: 3_600_000 }
+    await seedLeases(bench.store, { ...seeding, count: 104 })
+    const next = async () => (await get('machines?sort=end&order=asc&limit=5')).machines[0].subject.id
+    expect(await next()).not.toBe(lease.id)
+    await bench.store.write((tx) =>
+      tx.db.insertInto('freezes').values({ scope, reason: 'outage', created_by: 'root', created_at: tx.now }).execute(),
+    )
+    expect(await next()).toBe(lease.id)
+  })
+
   it("gives equal findings one row, the most expensive first, in the token's project only", async () => {
     const report = (code, target, message, evidence = {}) =>
       bench.store.write((tx) => reportFinding(tx, { code, project: 'default', scope: null, target, message, evidence }))
@@ -108,25 +123,6 @@ eachStore('reads for the dashboard', (openStore) => {
       { code: 'denied-kind', findings: 1, perHour: [], subjects: [{ name: 'b' }] },
     ])
     expect((await get('review', await bench.token('reader', 'other'))).groups).toEqual([])
-  })
-
-  it('dates a failing account from the first of its consecutive failed or partial listings', async () => {
-    await bench.engine.stop(0)
-    const [{ project, name: backend }] = (await get('backends?project=default')).backends
-    const start = await bench.store.now()
-    let number = 0
-    const after = async (state, error) => {
-      number += 1
-      const certificate = JSON.stringify({ cells: [{ location: 'a', state, why: 'timeout' }], error })
-      const row = { id: `sw_${number}`, project, backend, mode: 'report', started_at: start + number, certificate }
-      await bench.store.write(({ db }) => db.insertInto('sweeps').values(row).execute())
-      return (await get('status')).status.failingBackends.map((one) => [Date.parse(one.since) - start, one.error])
-    }
-    await after('complete', 'an old failure')
-    expect(await after('complete', null)).toEqual([])
-    expect(await after('partial', null)).toEqual([[3, 'a could not be listed completely: timeout']])
-    expect(await after('partial', 'expired key')).toEqual([[3, 'expired key']])
-    expect((await get('status', await bench.token('reader', 'other'))).status.failingBackends).toEqual([])
   })
 
   it("lists the live leases of a revoked token's owner, and no others", async () => {

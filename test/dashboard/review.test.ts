@@ -170,7 +170,7 @@ browserSuite('the dashboard', () => {
     cloud.addFault({ operation: 'list', effect: 'error-before', count: null, lengthMs: null, page: null, location: null, kind: null })
     await stage.ask('/v1/sweeps', { backend: 'cloud' })
     const { page } = await signIn()
-    expect((await stage.run('status')).out).toMatch(/failing +sweeps of backend default\/cloud, first failure .*internal error/)
+    expect((await stage.run('status')).out).toMatch(/failing +reads of backend default\/cloud, first failure .*internal error/)
     await page.getByText(/account of backend cloud is failing.*First failure: .*internal error/).waitFor()
     const deletions = async (address) => {
       await go(page, address)

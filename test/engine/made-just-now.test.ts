@@ -71,6 +71,15 @@ eachStore('a box that was just created', (open) => {
     expect(w.provider.boxes.size).toBe(0)
   })
 
+  it('keeps the longest consistency window that its attempt has seen', async () => {
+    const w = await start()
+    const lease = await leaseOn(w.engine, long)
+    w.provider.visibilitySeconds = 0
+    w.hide()
+    await w.release(lease)
+    expect(await w.lookedAt(0)).toMatchObject({ state: 'preparing' })
+  })
+
   it('controls: it is gone if still not found after the consistency window, or at once if the provider has no such window', async () => {
     const w = await start()
     const lease = await leaseOn(w.engine, long)

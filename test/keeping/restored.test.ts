@@ -24,6 +24,7 @@ import { root } from '../support/engine.ts'
 import { advance } from '../support/stores.ts'
 import { aws, azure, gcp, hetzner, simulated } from './clouds.ts'
 import { answer, discardNow, never, priced, reportOnly, retain, short, wrapProvider } from './support.ts'
+import { cliOn } from './cli.ts'
 
 const hour = { ttlSeconds: 3600, idleTimeoutSeconds: 1800 }
 const newer = 'protected.newer-than-backup'
@@ -133,6 +134,23 @@ describe('a machine that is newer than the backup', () => {
     expect((await machines(e))[0].endedBy).toBe('"leasehold discard" (blocked by: hold)')
     reportOnly(e)
     expect((await machines(e))[0].endedBy).toBe('manual deletion (blocked by: hold)')
+  })
+
+  it('has its real backstop in the finding and in explain, once a hold has postponed it and was lifted', async () => {
+    const e = await simulated()
+    const box = await restored(e, hour)
+    await adopt(e.engine)
+    const old = deadlineOf(e, box)
+    const { id } = await hold(e, box.machine)
+    await e.pass(10)
+    await removeHold(e.engine.context, root, id)
+    await e.pass(1)
+    const real = deadlineOf(e, box)
+    expect(real > old).toBe(true)
+    for (const text of [(await e.findings())[0].message, JSON.stringify(await explainKey(e.engine.context, root, box.machine, never))]) {
+      expect(text).toContain(`backstop at ${real}`)
+      expect(text).not.toContain(old)
+    }
   })
 
   it.each([true, false])("gets adoption's hold only if its backstop was postponed (%s)", async (isRetained) => {
@@ -398,6 +416,56 @@ describe('in an account that two projects share', () => {
     return { e, box, sweep, owner: { ...bea, project }, other: { ...bea, project: project === 'other' ? 'default' : 'other' } }
   }
 
+  it('each project gets its own newer machines, whichever sweeps first', async () => {
+    const e = await twoProjects()
+    const restore = await backUp(e.store)
+    const ours = await e.box({ ...hour, slug: 'ours' })
+    const theirs = await e.box({ ...hour, slug: 'theirs', project: 'other' })
+    await e.pass(1)
+    await restore()
+    const cli = await cliOn(e)
+    const preview = await cli.run('admin installation adopt --reason restored')
+    expect(preview).toMatchObject({ status: 2, err: expect.not.stringContaining(ours.machine) })
+    expect(preview.out).toMatch(new RegExp(`^theirs +other +\\S+${theirs.machine} +owner root, backstop at ${deadlineOf(e, theirs)}$`, 'm'))
+    await adopt(e.engine)
+    const recorded = (await rows(e, 'attempts')).map((row) => [row.native_id, row.project])
+    expect(Object.fromEntries(recorded)).toEqual({ [ours.machine]: 'default', [theirs.machine]: 'other' })
+    const seen = await readStatus(e.engine.context, bea, { version: 'test', expiryPaused: null })
+    expect([seen.notCounted, seen.running.count, seen.review.items.length]).toEqual([null, 1, 1])
+    expect(await cli.run('discard theirs --reason unused --yes')).toMatchObject({ status: 0 })
+    await e.sweep(3)
+    await e.pass(5)
+    expect([e.exists(ours.machine), e.exists(theirs.machine)]).toEqual([true, false])
+  })
+
+  it('discard refuses a slug that two newer machines have', async () => {
+    const e = await twoProjects()
+    const restore = await backUp(e.store)
+    for (const project of ['default', 'other']) await e.box({ ...hour, slug: 'web', project })
+    await e.pass(1)
+    await restore()
+    await adopt(e.engine)
+    const { status: exit, err } = await (await cliOn(e)).run('discard web --reason unused --yes')
+    expect([exit, err]).toEqual([4, expect.stringContaining('ambiguous')])
+  })
+
+  it.each([null, 'gone'])('with the project label %s, the project that did not record the machine gives no all-clear', async (label) => {
+    const e = await twoProjects()
+    const box = await restored(e, hour, async ({ labelMachine }) => labelMachine('leasehold_project', label))
+    await adopt(e.engine)
+    const [{ project }] = await rows(e, 'attempts')
+    const statusFor = (name) => readStatus(e.engine.context, { ...bea, project: name }, { version: 'test', expiryPaused: null })
+    const other = project === 'other' ? 'default' : 'other'
+    expect((await statusFor(project)).notCounted).toBeNull()
+    expect((await statusFor(other)).notCounted).toContain('another project')
+    const explained = await explainKey(e.engine.context, { ...bea, project: other }, box.machine, never).then(
+      JSON.stringify,
+      ({ message }) => message,
+    )
+    expect(explained).toContain('leasehold hold add')
+    expect(explained).not.toContain('No action is needed')
+  })
+
   it('a machine that is not recorded counts once', async () => {
     const e = await twoProjects()
     const restore = await backUp(e.store)
@@ -493,7 +561,12 @@ describe('adoption', () => {
     expect(await previewOf(e.engine)).toContain(`holds the pool boxes ${name} for 24 hours`)
     expect(await listHolds(e.engine.context, root)).toEqual([])
     await adopt(e.engine)
-    await e.pass(23 * 60, 60)
+    await e.pass(5)
+    const explained = (await (await cliOn(e)).run(`explain ${name}`)).out
+    expect(explained).toContain('once its hold ends')
+    expect(explained).not.toMatch(/being (deleted|wiped)/)
+    await e.pass(23 * 60 - 60, 60)
+    await e.pass(55, 55)
     expect([e.cloud.contents(box.machine), (await listFleets(e.engine.context, root))[0]]).toMatchObject([
       ['work'],
       { ready: 1, setAside: 1 },
@@ -501,6 +574,23 @@ describe('adoption', () => {
     expect((await machines(e)).filter(({ kind }) => kind === 'orphan')).toMatchObject([{ owner: 'fleet:ci' }])
     await e.pass(70, 5)
     expect(e.exists(box.machine) ? e.cloud.contents(box.machine) : []).toEqual([])
+  })
+
+  it('says which newer pool box is probably leased', async () => {
+    const e = await simulated()
+    const restore = await backUp(e.store)
+    await createFleet(e.engine.context, root, { name: 'ci', size: 1, ttlSeconds: 3600 })
+    await e.pass(3)
+    const leased = await e.box({ ...hour, fleet: 'ci' })
+    await e.pass(3)
+    await restore()
+    await adopt(e.engine)
+    const messages = (await e.findings()).map(({ message }) => [message.includes(leased.machine), /user unknown, [^,]*/.exec(message)?.[0]])
+    expect(Object.fromEntries(messages)).toEqual({
+      true: expect.stringContaining('probably leased'),
+      false: 'user unknown, may be leased',
+    })
+    expect((await (await cliOn(e)).run(`discard ${leased.machine} --reason unused`)).err).toContain('probably leased')
   })
 
   it('holds a pool box that was still being created in the backup, and never leases it', async () => {

@@ -119,7 +119,7 @@ withAws('a restore on PostgreSQL', () => {
     expect(await site.run(printed('leasehold status'))).toMatch(/not counted/)
     await site.attempt(printed('leasehold sweep --all-projects'))
     const preview = await site.attempt(printed('leasehold admin installation adopt --reason TEXT'))
-    for (const { cloudID } of [wanted, unwanted]) expect(preview.stderr).toMatch(new RegExp(`${cloudID} \\(owner \\S+, backstop at`))
+    for (const { cloudID } of [wanted, unwanted]) expect(preview.stdout).toMatch(new RegExp(`${cloudID} +owner \\S+, backstop at`))
     await site.run(printed(adopt))
     await until(async () => (await site.call('GET', '/v1/status')).status.running.count === 2, 'both instances are counted')
     expect(await site.run('leasehold status')).not.toMatch(/not counted/)
@@ -142,6 +142,44 @@ withAws('a restore on PostgreSQL', () => {
     await until(() => site.sweep().then(() => proxy.instances.get(unwanted.cloudID).terminated), 'the instance is terminated', 90_000)
     await until(async () => (await keyPairs()) === 1, 'its key pair is deleted', 90_000)
     expect(proxy.instances.get(wanted.cloudID).terminated).toBeFalsy()
+  })
+
+  it('gives each of two projects its own machines, beside a replica of 0.8 that deletes them', { timeout: 240_000 }, async () => {
+    const old = unpackBefore({ commit: 'e83fad6c' })
+    onTestFinished(() => old.remove())
+    let config
+    const site = await openSite((root) => {
+      config = { path: join(root, 'cloud') }
+      return { sim: { provider: 'simulated', default: true, config } }
+    })
+    await site.call('POST', '/v1/projects', { name: 'web' })
+    await site.call('POST', '/v1/backends', { project: 'web', name: 'sim', provider: 'simulated', config })
+    site.backUp()
+    const boxes = [await site.lease({ slug: 'ours' }), await site.lease({ slug: 'theirs', project: 'web', backend: 'sim' })]
+    await site.restore()
+    const current = await site.start()
+    const sweep = await site.attempt(printed('leasehold sweep --all-projects'))
+    expect(sweep.stdout.split('NEEDS REVIEW').join().split(`/${boxes[1].cloudID} `).length).toBeLessThan(3)
+    const preview = await site.attempt(printed('leasehold admin installation adopt --reason TEXT'))
+    expect(preview.stdout).toMatch(/^ours +default .*backstop at/m)
+    expect(preview.stdout).toMatch(/^theirs +web .*backstop at/m)
+    await site.run(printed(adopt))
+    const machinesOf = async (project) => (await site.call('GET', `/v1/machines?project=${project}`)).machines.map(({ cloudID }) => cloudID)
+    await until(async () => (await site.call('GET', '/v1/status')).status.running.count === 2, 'both machines are recorded')
+    const replica = await site.start(old.program)
+    expect([await machinesOf('default'), await machinesOf('web')]).toEqual(boxes.map(({ cloudID }) => [cloudID]))
+
+    site.use(current)
+    await site.run('leasehold discard ours theirs --reason unused --yes')
+    await current.stop()
+    site.use(replica)
+    const running = async () =>
+      JSON.parse(await site.run(`leasehold admin simulate list --path ${config.path} --json`)).filter(({ state }) => state === 'running')
+    await until(
+      async () => (await site.attempt('leasehold sweep --all-projects')) && (await running()).length === 0,
+      'both are deleted',
+      90_000,
+    )
   })
 
   it('gives a running replica of 0.7 nothing to delete, until a discard', { timeout: 240_000 }, async () => {

@@ -248,6 +248,15 @@ export const Resolve = ({ finding }: { finding: FindingView }): JSX.Element => (
   />
 )
 
+export const Dismiss = ({ finding }: { finding: FindingView }): JSX.Element => (
+  <Action
+    label="Dismiss, delete nothing"
+    role="approver"
+    effect="No machine is deleted or protected by this, and a bill continues. The finding stays closed until its evidence changes."
+    send={async (reason) => void (await call('POST', at`/findings/${finding.id}/dismiss`, { reason }))}
+  />
+)
+
 /** What an approval would delete, such as `2 machines`. */
 export const pendingText = (plan: PlanView, held: readonly string[] = []): string => {
   const due = plan.removals.filter(({ target }) => plan.pending.includes(target) && !held.includes(target))

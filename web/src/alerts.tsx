@@ -14,7 +14,7 @@ const where = (scope: string): string => (scope === '*' ? 'everywhere' : `in ${s
 const oldest = (rows: readonly { since?: string }[]): string | undefined => rows.flatMap(({ since }) => since ?? []).toSorted()[0]
 
 const FailingAccount = ({ backends }: { backends: FailingBackendView[] }): JSX.Element => {
-  const { error } = backends[0] as FailingBackendView
+  const { error, work } = backends[0] as FailingBackendView
   const links = backends.map(({ project, backend }) => ({
     name: project === 'default' ? backend : `${project}/${backend}`,
     href: link('backends', project, backend),
@@ -23,10 +23,10 @@ const FailingAccount = ({ backends }: { backends: FailingBackendView[] }): JSX.E
     <Notice tone="bad">
       <span>
         <strong>
-          The account of backend <Links to={links} /> is failing.
+          The account of backend <Links to={links} /> {work === 'creates' ? 'refuses creates' : 'is failing'}.
         </strong>{' '}
-        First failure: <Time at={oldest(backends)} />. {sentence(error.replace(/\.$/, ''))}. Sweeps cannot delete an orphan until they can
-        list it.
+        First failure: <Time at={oldest(backends)} />. {sentence(error.replace(/\.$/, ''))}.{' '}
+        {work !== 'creates' && 'Lost machines and orphans go unnoticed until it can be read.'}
       </span>
     </Notice>
   )
@@ -51,9 +51,11 @@ const FailingRemovals = ({ troubles }: { troubles: TroubleView[] }): JSX.Element
 /** Everything that keeps deletions from happening. */
 export const Blocks = ({ failingBackends = [], stops, freezes, troubles, expiryPaused }: StatusView): JSX.Element => (
   <>
-    {[...Map.groupBy(failingBackends, ({ scope, project, backend }) => scope ?? `${project}/${backend}`).values()].map((backends) => (
-      <FailingAccount backends={backends} />
-    ))}
+    {[...Map.groupBy(failingBackends, ({ scope, project, backend, work }) => `${work} ${scope ?? `${project}/${backend}`}`).values()].map(
+      (backends) => (
+        <FailingAccount backends={backends} />
+      ),
+    )}
     {stops.map(({ scope, why, since }) => (
       <Notice tone="bad">
         <span>

@@ -77,23 +77,37 @@ export interface Loaded<T> {
   error?: ApiError
 }
 
+/** When each live read that the page shows last succeeded, in ms. */
+const loadedAt = new Map<object, number>()
+const freshMs = 30_000
+
+/** The time of the oldest data on the page, if that is out of date; otherwise null. */
+export const outdatedSince = (now: number): number | null => {
+  const oldest = Math.min(...loadedAt.values())
+  return now - oldest >= freshMs ? oldest : null
+}
+
 /** Reads `path`, and again at each revision unless `reads` is `once`. */
 export const useData = <T>(path: string | null, reads: 'live' | 'once' = 'live'): Loaded<T> => {
-  const [state, setState] = useState<Loaded<T> & { path?: string }>({})
+  const [state, setState] = useState<Loaded<T> & { path?: string; at?: number | undefined }>({})
   const current = revision.use()
   const shown = useRef(0)
   const asked = useRef(0)
   useEffect(() => {
+    if (state.path === path && state.at !== undefined && reads === 'live') loadedAt.set(asked, state.at)
+    return () => void loadedAt.delete(asked)
+  }, [path, state.path, state.at])
+  useEffect(() => {
     if (path === null) return
     const number = ++asked.current
-    const show = (next: (old: typeof state) => Loaded<T>): void => {
+    const show = (next: (old: typeof state) => typeof state): void => {
       if (number < shown.current) return
       shown.current = number
       setState((old) => ({ ...next(old), path }))
     }
     call<T>('GET', path).then(
-      (data) => show(() => ({ data })),
-      (error: unknown) => show((old) => ({ data: old.path === path ? old.data : undefined, error: error as ApiError })),
+      (data) => show(() => ({ data, at: Date.now() })),
+      (error: unknown) => show((old) => ({ ...(old.path === path && old), error: error as ApiError })),
     )
   }, [path, reads === 'live' && current])
   return state.path === path ? state : {}
@@ -106,12 +120,14 @@ export const followEvents = async (signal: AbortSignal): Promise<void> => {
   let after: number | 'newest' = 'newest'
   while (!signal.aborted) {
     const path = `/events?after=${after}&limit=1&waitSeconds=${online.get() ? 15 : 0}`
+    // A connection that is silently dropped would otherwise end all refreshes.
+    const bounded = AbortSignal.any([signal, AbortSignal.timeout(freshMs)])
     try {
-      await call('GET', path, undefined, signal)
-      after = (await call<{ next: number }>('GET', '/events?after=newest&limit=1', undefined, signal)).next
+      await call('GET', path, undefined, bounded)
+      after = (await call<{ next: number }>('GET', '/events?after=newest&limit=1', undefined, bounded)).next
       if (!document.hidden) refresh()
     } catch {
-      // `call` has shown the banner or signed out.
+      // The banner appears once the page is out of date.
     }
     await pause(2000)
   }

@@ -21,7 +21,7 @@ import { SignIn } from './pages/sign-in.tsx'
 import { Usage } from './pages/usage.tsx'
 import { link, route } from './route.ts'
 import { createStore } from './store.ts'
-import { Load, NotFound, Notice } from './ui.tsx'
+import { Load, NotFound, Notice, outdated } from './ui.tsx'
 
 /** Each section has its first path segments, and the path of its icon. */
 const sections: [name: string, segments: string[], icon: string][] = [
@@ -82,6 +82,20 @@ const ThemeButton = (): JSX.Element => {
 
 const signOut = (): void => void call('DELETE', '/session').then(() => setSecret(null), refresh)
 
+const Banner = (): JSX.Element | null => {
+  const [isOnline, since] = [online.use(), outdated.use()]
+  if (isOnline && since === null) return null
+  return (
+    <Notice tone="bad">
+      {!isOnline && 'The connection to the coordinator is lost. '}
+      {since === null
+        ? 'This page may be out of date.'
+        : `This page is out of date: it was last refreshed at ${new Date(since).toLocaleString()}.`}{' '}
+      Reconnecting…
+    </Notice>
+  )
+}
+
 const Frame = (): JSX.Element => {
   const { parts } = route.use()
   const [segment = '', ...rest] = parts
@@ -125,9 +139,7 @@ const Frame = (): JSX.Element => {
         </div>
       </aside>
       <main key={link(...parts)}>
-        {!online.use() && (
-          <Notice tone="bad">The connection to the coordinator is lost. This page may be out of date. Reconnecting…</Notice>
-        )}
+        <Banner />
         {warning && (
           <Notice tone="warn">
             {sentence(warning)}

@@ -1,14 +1,19 @@
 /** The building blocks of every page. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Loaded } from './api.ts'
+import { outdatedSince, type Loaded } from './api.ts'
 import { relative, sentence, words } from './format.ts'
 import { createStore } from './store.ts'
 
 type Children = { children?: ComponentChildren }
 
 export const clock = createStore(Date.now())
-setInterval(() => clock.set(Date.now()), 1000)
+/** When the page was last refreshed, once it is out of date. The clock then stands still, which stops every countdown. */
+export const outdated = createStore<number | null>(null)
+setInterval(() => {
+  outdated.set(outdatedSince(Date.now()))
+  if (outdated.get() === null) clock.set(Date.now())
+}, 1000)
 
 export const Time = ({ at }: { at: string | null | undefined }): JSX.Element => {
   const now = clock.use()

@@ -96,7 +96,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
         operationId: 'listMachines',
         summary: 'List the running machines',
         description:
-          'Every machine that `costs.running` counts. Amounts are sorted without regard to their currency. `sort=end` orders by `forecast.deletion`, and compares ten times `limit` machines, at least 100 and at most 500; the others follow by kind in turn.',
+          'Every machine that `costs.running` counts. Amounts are sorted without regard to their currency. `sort=end` orders by `forecast.deletion`, and compares ten times `limit` machines, at least 100 and at most 500, without those that are retained, or frozen or held with no end time; the others follow by kind in turn.',
         tags,
         querystring: closed({
           project: may(text({ minLength: 1 })),

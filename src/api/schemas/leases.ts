@@ -46,6 +46,7 @@ export const Cleanup = closed({
   claimExpiresAt: timeOrNull(),
   goneAt: timeOrNull(),
   stuck: flag({ description: 'True from the third consecutive failure.' }),
+  hidden: may(text({ description: 'Only with `gone`: why the provider hid the box instead of deleting it. No call can do more.' })),
   heldBy: textOrNull(),
   closedBy: textOrNull({
     description: 'Who closed it without verification: an operator, or `system` if another removal took over. Null if it was not closed.',
@@ -159,6 +160,7 @@ export const Lease = component(
       ...time(),
       description: 'When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be.',
     }),
+    held: may(flag({ description: 'Only in a list, for a live lease that a hold protects from deletion.' })),
     machineType: may(text({ description: 'The type that the machine has, on a provider with types.' })),
     forecast: may(described(ref(Forecast), 'Only in a list with `forecast=true`, for a lease whose machine runs.')),
     spotFallback: may(

@@ -101,7 +101,7 @@ const ReviewQueue = Type.Object(
 export const reviewGroup = Type.Object(
   {
     code: text(),
-    message: text({ description: "The findings' message or, if theirs differ, the meaning of the code." }),
+    message: text({ description: "The findings' message or, if theirs differ, the meaning of their reason or code." }),
     findings: whole(),
     since: time({ description: 'When the oldest was first seen.' }),
     perHour: described(sums, 'The known cost of their machines.'),
@@ -117,8 +117,9 @@ export const failingBackend = Type.Object({
   project: text(),
   backend: text(),
   scope: textOrNull({ description: 'Null if its account was never read.' }),
+  work: may(described(oneOf(['creates', 'reads']), 'What is failing. Older coordinators omit it, and report only reads.')),
   error: text(),
-  since: time({ description: 'When the first of its consecutive failed or incomplete listings began.' }),
+  since: time({ description: 'The first of its consecutive failures.' }),
 })
 export const Status = component(
   'Status',
@@ -138,7 +139,9 @@ export const Status = component(
     circuits: Type.Array(ref(Circuit), {
       description: 'Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while.',
     }),
-    failingBackends: may(Type.Array(failingBackend, { description: 'Backends whose last sweep could not list all of their account.' })),
+    failingBackends: may(
+      Type.Array(failingBackend, { description: 'Backends whose creates or reads keep failing, with one entry for each of the two.' }),
+    ),
     budgets: Type.Array(ref(Budget), { description: 'Only accounts limited by a setting or by their provider.' }),
     waiting: described(
       Type.Object({ creates: whole(), removals: whole(), sweeps: whole() }),

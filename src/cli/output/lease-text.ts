@@ -26,6 +26,7 @@ const cleanupText = (lease: LeaseView): string => {
 
 const ownCleanupText = (lease: LeaseView): string => {
   const { state, stuck, heldBy, closedBy, mayBeLeft, leftTo } = lease.cleanup
+  if (lease.cleanup.hidden !== undefined) return 'hidden by the provider, not deleted'
   if (leftTo !== null) return `owned by installation ${leftTo}`
   if (isAbandonedByFork(lease.cleanup)) return 'abandoned by a fork, the box may still exist'
   if (mayBeLeft !== null)
@@ -54,7 +55,8 @@ export const cannotBeEntered = (lease: LeaseView): boolean => lease.state === 'a
 
 const stateText = (lease: LeaseView): string => {
   if (lease.expired) return lease.expired.box === 'stopped' ? 'stopped' : 'active (expired)'
-  return cannotBeEntered(lease) ? 'active (no access)' : lease.state
+  if (cannotBeEntered(lease)) return 'active (no access)'
+  return lease.held ? `${lease.state} (held)` : lease.state
 }
 
 const deletionText = (cleanupAt: string | null, nowMs: number): string => {

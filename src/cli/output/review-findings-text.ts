@@ -36,7 +36,11 @@ export const dismissedIn = async (client: Client, sweeps: readonly SweepView[]):
   return counts
 }
 
-export const personText = (cli: Cli, findings: readonly FindingView[]): string => {
+/** Each project of an account has its own finding about a resource that none of them has recorded. Such a resource is listed once. */
+export const personText = (cli: Cli, all: readonly FindingView[]): string => {
+  const findings = [
+    ...new Map(all.map((one) => [one.target.type === 'resource' ? `${one.code} ${one.ref} ${one.target.id}` : one.id, one])).values(),
+  ]
   if (findings.length === 0) return ''
   const now = cli.io.now()
   const table = cli.table(

@@ -18,6 +18,8 @@ export interface Unreached {
   why: string
   /** The account that was reached instead; null: the account could not be read. */
   reached: string | null
+  /** Of an account that could not be read, if the provider says so. */
+  cause?: 'throttled' | 'credentials' | undefined
   /** The provider's failure code, if the account does not exist. */
   missing?: string | undefined
   /** The provider's advice about the account that was reached instead. */
@@ -44,6 +46,11 @@ type Reached = ScopeOutcome & { kind: 'known' }
 
 const elsewhere = ({ scope: reached, advice }: Reached, scope: string): Unreached | null =>
   reached === scope ? null : { why: otherAccount(reached, scope) + (advice ? `: ${advice}` : ''), reached, advice }
+
+export const unreadCause = ({ rate, isUnauthenticated }: ScopeOutcome & { kind: 'unknown' }): Unreached['cause'] => {
+  if (rate?.throttled) return 'throttled'
+  return isUnauthenticated ? 'credentials' : undefined
+}
 
 export const createReach = (
   context: Pick<EngineContext, 'store' | 'log'>,
@@ -80,7 +87,12 @@ export const createReach = (
       (call) => provider.scope(config, { ...contextOf(call.signal), ...(as === 'fresh' && { isFresh: true }) }),
     )
     if (answer.kind === 'unknown')
-      return { why: `could not read the account: ${answer.error}`, reached: null, ...(answer.missing ? { missing: answer.missing } : {}) }
+      return {
+        why: `could not read the account: ${answer.error}`,
+        reached: null,
+        cause: unreadCause(answer),
+        ...(answer.missing ? { missing: answer.missing } : {}),
+      }
     // Cache a mismatch only briefly, so that restored credentials are noticed soon.
     known.set(key, { ...answer, until: steadyNow() + (answer.scope === scope ? rememberMs : outOfReachMs) })
     if (access.backendMissing !== true) await report(access, answer.scope, scope)

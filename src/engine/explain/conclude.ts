@@ -76,14 +76,17 @@ const retained = (lease: LeaseRow): Conclusion => ({
   },
 })
 
-const concludeActive = ({ owner, provider, fleetCause, now }: Scene): Conclusion => {
+const concludeActive = (scene: Scene): Conclusion => {
+  const { owner, provider, fleetCause, now } = scene
   const { lease, instance } = owner
   if (lease !== null && lease.state === 'released' && lease.release_deletes === 0) return retained(lease)
   const tracked = { verdict: 'tracked', reason: 'tracked.bound', text: 'The box is recorded as in use.' }
   if (instance !== null && instance.wiping_since !== null)
     return {
       ...tracked,
-      text: `The box is being wiped for fleet ${instance.fleet}.`,
+      text: blocksOfAttempt(scene, owner.attempts.at(-1)).some(({ kind }) => kind === 'hold')
+        ? `The box will be wiped for fleet ${instance.fleet} once its hold ends.`
+        : `The box is being wiped for fleet ${instance.fleet}.`,
       heldBack: [],
       outlook: {
         causes: [{ condition: 'wipe-fails', dueAt: now }],

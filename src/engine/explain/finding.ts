@@ -1,7 +1,7 @@
 /** Explains a finding by its sweep verdict, or else by its own message, together with the records of its owner. */
 import type { ExplanationNode, Blocker } from '../../model/explain/index.ts'
 import { withNotes, type Cause, type Outlook } from '../../model/explain/forecast.ts'
-import { advice, step, type Step } from '../../model/explain/next-step.ts'
+import { advice, holdStep, step, type Step } from '../../model/explain/next-step.ts'
 import { approvalOutlook, outlooks } from '../../model/explain/sweep-outlook.ts'
 import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
 import { counted } from '../../lib/counted.ts'
@@ -12,6 +12,7 @@ import { needsManualReview } from '../../model/reports/disposition.ts'
 import { keepsRestarting, restartsText, type Restarts } from '../../model/sweep/restarts.ts'
 import { readEvidence, resourcesOf } from '../../model/findings/evidence.ts'
 import type { FindingRow } from '../../store/findings.ts'
+import { hasGuessedProject, newerFindings } from '../../store/newer.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { concludeOwner } from './conclude.ts'
@@ -143,6 +144,14 @@ const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion
       }
 }
 
+const recordedElsewhere = ({ target_id: target }: FindingRow): Conclusion => ({
+  verdict: 'held',
+  reason: 'held.other-project',
+  text: "Newer than the restored backup. Another project has its record, but it may be this project's, and its backstop still runs.",
+  heldBack: [],
+  outlook: { standing: 'needs-review', next: [holdStep(target, 'keep it')] },
+})
+
 /** Reports a dismissal, or offers one for a contradiction. A dismissal does not change whether the resource is deleted. */
 const withReview = (row: FindingRow, outlook: Outlook | undefined): Outlook | undefined => {
   if (row.state !== 'open') return outlook
@@ -232,7 +241,8 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const scene = mine && (await loadScene(session, context, mine, now))
   const rest = mine ? ownerNodes({ ...mine, findings: mine.findings.filter((one) => one.id !== row.id) }) : []
   if (row.state === 'resolved') {
-    const end = concludeResolved(row, scene)
+    const isElsewhere = owner && !mine && (await newerFindings(session)).some((one) => one.ref === ref && hasGuessedProject(one))
+    const end = isElsewhere ? recordedElsewhere(row) : concludeResolved(row, scene)
     const tree = conclusionNode(end, row.resolved_at ?? row.last_seen_at, [sightings(row), ...rest])
     return explanationOf(row, { ...end, tree })
   }

@@ -217,8 +217,12 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
     group.members.some((member) => member.resource.location === key.location && member.resource.nativeId === key.nativeId),
   )
   // A token for one project must not learn which other project owns the resource.
-  if (classified?.verdict.reason === 'held.other-project' && actor.project !== null)
-    return { kind: 'unknown', why: 'it belongs to another project of this installation' }
+  if (classified?.verdict.reason === 'held.other-project' && actor.project !== null) {
+    const requests = classified.evidence?.attempts.map(({ keeping }) => keeping?.requested) ?? []
+    const isGuess = requests.some((requested) => requested?.isNewerThanBackup && !requested.isProjectLabelled)
+    const mayBeOwn = `it is newer than the restored backup, and may be this project's although another has its record. To keep it, run "leasehold hold add ${name} --reason TEXT"`
+    return { kind: 'unknown', why: isGuess ? mayBeOwn : 'it belongs to another project of this installation' }
+  }
   // A member that ends with a machine in use gets that machine's forecast below.
   if (classified && !(classified.verdict.reason === 'tracked.attached' && found[0]?.tags.ref)) {
     const { ref } = classified.group

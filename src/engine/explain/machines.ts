@@ -1,9 +1,11 @@
 /** Lists the running machines, each under a name that resolves to it. */
 import { iso } from '../../lib/iso-time.ts'
-import { storedPrice } from '../../model/cost.ts'
+import { comparedByEnd, storedPrice } from '../../model/cost.ts'
 import type { MachineView } from '../../model/wire/index.ts'
+import { activeHolds, listFreezes } from '../../store/holds.ts'
+import type { Session } from '../../store/store.ts'
 import { withOwnerNames } from '../../store/owner-names.ts'
-import { listMachineRows, matchingSums, type MachineFilter, type MachineRow } from '../../store/running.ts'
+import { listMachineRows, matchingSums, type Blocked, type MachineFilter, type MachineRow } from '../../store/running.ts'
 import { existingBearers } from '../../store/slugs.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
@@ -23,14 +25,18 @@ const soleBearers = async (
   return new Set(bearers.filter(({ slug, box }) => box === 'live' && bySlug.get(slug)?.length === 1).map(({ id }) => id))
 }
 
-type ReadPage = (page: Pick<MachineFilter, 'offset' | 'limit'>) => Promise<ForecastRow[]>
+/** @param which `unblocked` leaves out the blocked machines, which come last, before their forecasts are read */
+type ReadPage = (page: Pick<MachineFilter, 'offset' | 'limit'>, which?: 'unblocked') => Promise<ForecastRow[]>
 
-/** How many machines a list by end compares. A forecast can take many reads, so a short page compares fewer. */
-const comparedFor = (limit: number): number => Math.min(500, Math.max(100, limit * 10))
+/** A stop spares the refs that were issued after it, so only freezes count. */
+const readBlocked = async (session: Session, now: number): Promise<Blocked> => ({
+  scopes: (await listFreezes(session)).map(({ scope }) => scope),
+  targets: (await activeHolds(session, now)).filter(({ until_at: until }) => until === null).map(({ target_id: id }) => id),
+})
 
 /** The order is: the compared machines that have a deletion time, all that were not compared, then the compared ones without a time. */
 const pageByEnd = async (read: ReadPage, count: () => Promise<number>, { offset, limit, order }: MachineFilter): Promise<ForecastRow[]> => {
-  const compared = await read({ offset: 0, limit: comparedFor(limit) })
+  const compared = await read({ offset: 0, limit: comparedByEnd(limit) }, 'unblocked')
   const timeOf = ({ forecast }: ForecastRow): number => Date.parse(forecast.deletion?.at ?? '')
   const direction = order === 'asc' ? 1 : -1
   const timed = compared.filter(({ forecast }) => forecast.deletion).toSorted((a, b) => direction * (timeOf(a) - timeOf(b)))
@@ -52,15 +58,19 @@ export const listMachines = async (
   requireFull(actor)
   const { store } = context
   const known = await store.read((session) => requireKnown(context, session, actor, { project }))
-  const read: ReadPage = async (page) =>
-    withMachineForecasts(context, actor, await store.read((session) => listMachineRows(session, known, { ...filter, ...page })))
+  const now = await store.now()
+  const blocked = filter.sort === 'end' ? { blocked: await store.read((session) => readBlocked(session, now)) } : {}
+  const read: ReadPage = async (page, which) => {
+    const rows = await store.read((session) => listMachineRows(session, known, { ...filter, ...page, ...blocked }))
+    return withMachineForecasts(context, actor, which === 'unblocked' ? rows.filter((row) => row.blocked === 0) : rows)
+  }
   const count = async (): Promise<number> => {
     const sums = await store.read((session) => matchingSums(session, known, filter))
     return sums.reduce((all, sum) => all + sum.count, 0)
   }
   const page = await (filter.sort === 'end' ? pageByEnd(read, count, filter) : read(filter))
   const rows = await store.read((session) => withOwnerNames(session, page))
-  const sole = await soleBearers(context, actor, rows, await store.now())
+  const sole = await soleBearers(context, actor, rows, now)
   return rows.map((row) => ({
     kind: row.kind,
     name: row.stray_key ?? (sole.has(row.subject) ? row.name : row.subject),

@@ -20,7 +20,8 @@ import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { ledgerByRef } from '../../store/ledger.ts'
 import { findProject, type ProjectRow } from '../../store/projects.ts'
 import { isInState, type RemovalRow } from '../../store/removals.ts'
-import { liveBearers } from '../../store/slugs.ts'
+import { newerFindings } from '../../store/newer.ts'
+import { existingBearers, liveBearers } from '../../store/slugs.ts'
 import { sweepById, type SweepRow } from '../../store/sweeps.ts'
 import { compare } from '../../model/sweep/group.ts'
 import { membersOf, readEvidenceOf } from '../../model/findings/evidence.ts'
@@ -314,10 +315,21 @@ const ofSlug = async (session: Session, actor: Actor, slug: string, now: number,
   return box ? ofInstance(session, box.id) : ofCompacted(await compactedBySlug(session, actor.project, slug))
 }
 
+/** A group that is newer than a restored backup has its slug only in the ledger. */
+const ofNewerSlug = async (session: Session, actor: Actor, slug: string, now: number, use: Use): Promise<Named | null> => {
+  const rows = (await newerFindings(session)).filter((row) => row.slug === slug && seesFinding(actor, row))
+  const [row] = rows
+  if (!row?.ref || !row.attempt_id) return null
+  const leases = await existingBearers(session, [slug], { project: actor.project, now })
+  onlyKey(slug, [...rows.map(({ target_id: key }) => key), ...leases.map(({ id }) => id)])
+  return use === 'explain' ? { kind: 'finding', row } : ofAttempt(session, row.attempt_id)
+}
+
 /** Also finds an ended lease, which all other names take precedence over. Receipts do not use it, because they cover all such leases. */
 export const resolveKeyOrEnded = async (session: Session, actor: Actor, key: string, now: number, use: Use): Promise<Named> => {
   const named = await resolveKey(session, actor, key, now, use)
-  return named.kind === 'nothing' ? ofSlug(session, actor, key, now, use) : named
+  if (named.kind !== 'nothing') return named
+  return (await ofNewerSlug(session, actor, key, now, use)) ?? ofSlug(session, actor, key, now, use)
 }
 
 export const resolveKey = async (session: Session, actor: Actor, key: string, now: number, use: Use = 'explain'): Promise<Named> => {

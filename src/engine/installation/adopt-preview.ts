@@ -4,7 +4,9 @@ import { errorText, redact } from '../../lib/redact.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import { resourcesOf } from '../../model/removal/record.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
-import { isUnknownGroup, isVerifiable, ownerAndDeadline } from '../../model/sweep/newer.ts'
+import { projectLabel } from '../../model/labels/index.ts'
+import { leader } from '../../model/sweep/group.ts'
+import { isUnknownGroup, isVerifiable, ownerAndDeadline, type NewerMachine } from '../../model/sweep/newer.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import { readObstacles } from '../../store/obstacles.ts'
@@ -25,7 +27,7 @@ const listingMs = 20_000
 
 /** What the accounts show now. */
 export interface ListedAccounts {
-  newer: string[]
+  newer: NewerMachine[]
   /** The newer machines that get a hold when a sweep records them. */
   heldNewer: string[]
   /** The groups that sweeps in `delete` mode will delete, unless adoption holds them. */
@@ -46,10 +48,16 @@ const listAccount = async (context: EngineContext, backend: BackendRow, signal: 
   if (listed.kind === 'raised') return { ...nothing, gaps: gap(listed.error) }
   if (listed.kind === 'stranded') return { ...nothing, gaps: gap(`its credentials lead to ${listed.reached}`) }
   const own = await context.store.read((session) => readOwnIdentity(session, context.installation.installation_id, false))
-  const newerText = ({ target, group }: Classified): string =>
-    redact(
-      `${target} (${ownerAndDeadline(group, backstopPolicyOf(work.provider))}${isVerifiable(group, own) ? '' : ', cannot be recorded'})`,
-    )
+  const newerOf = ({ target, group }: Classified): NewerMachine => {
+    const { labels, name } = leader(group)
+    const details = ownerAndDeadline(group, backstopPolicyOf(work.provider)) + (isVerifiable(group, own) ? '' : ', cannot be recorded')
+    return {
+      target,
+      slug: redact(labels?.['slug'] ?? name),
+      project: redact(labels?.[projectLabel] ?? 'unknown'),
+      details: redact(details),
+    }
+  }
   const { classified, inventory } = listed
   const isComplete = inventory.cells.every(({ state, kind }) => state.kind === 'complete' || kind !== work.provider.ownerKind)
   const deletes = work.settings.mode.value === 'delete'
@@ -58,7 +66,7 @@ const listAccount = async (context: EngineContext, backend: BackendRow, signal: 
   const newer = classified.filter(({ verdict }) => isUnknownGroup(verdict.reason))
   const recorded = newer.filter(({ group }) => work.settings.mode.value !== 'off' && isVerifiable(group, own))
   return {
-    newer: newer.map(newerText),
+    newer: newer.map(newerOf),
     heldNewer: recorded.filter((one) => whyNewerIsHeld(work, one, holds) !== null).map(({ target }) => target),
     orphans: classified.filter(({ verdict }) => deletes && verdict.kind === 'orphan'),
     gaps: isComplete ? [] : gap('the listing was incomplete'),
@@ -72,7 +80,7 @@ export const listAccounts = async (context: EngineContext): Promise<ListedAccoun
   const signal = AbortSignal.timeout(listingMs)
   const all = await eachBounded(backends, atOnce, (backend) => listAccount(context, backend, signal))
   return {
-    newer: [...new Set(all.flatMap(({ newer }) => newer))],
+    newer: [...new Map(all.flatMap(({ newer }) => newer).map((one) => [one.target, one])).values()],
     heldNewer: [...new Set(all.flatMap(({ heldNewer }) => heldNewer))],
     orphans: all.flatMap(({ orphans }) => orphans),
     gaps: all.flatMap(({ gaps }) => gaps),
@@ -110,26 +118,25 @@ interface Effects extends ListedAccounts {
   heldBoxes: readonly InstanceRow[]
 }
 
-/** Null if there is nothing to name. */
-export const adoptionText = ({ deleted, orphans, held, heldBoxes, newer, heldNewer, gaps }: Effects): string | null => {
+/** One sentence for each effect that applies to any machine. */
+export const adoptionSentences = ({ deleted, orphans, held, heldBoxes, newer, heldNewer, gaps }: Effects): string[] => {
   const sentence = (before: string, names: readonly string[], after = ''): string[] =>
     names.length === 0 ? [] : [`${before} ${names.join(', ')}${after}.`]
   const heldTexts = held.map(({ machine, why }) => `${machineText(machine)}, because ${why}`)
   const boxNames = heldBoxes.map(({ name }) => name)
   const heldRefs = new Set<string | null>(held.map(({ machine }) => machine.attempt.ref))
   const unheld = new Set(orphans.filter(({ group }) => !heldRefs.has(group.ref)).map(({ target }) => target))
-  const sentences = [
+  return [
     ...sentence('Adoption deletes', deleted),
     ...sentence('Sweeps then delete the orphans', [...unheld], ', once their quarantine has ended'),
     ...sentence('Adoption holds', heldTexts, '; see "leasehold hold list"'),
     ...sentence('Adoption holds the pool boxes', boxNames, ' for 24 hours; those without a live lease are then wiped or deleted'),
     ...sentence(
       'Newer than the backup, and not deleted without "leasehold discard":',
-      newer,
+      newer.map(({ target, details }) => `${target} (${details})`),
       '. Their backstops keep running unless they are held; see "leasehold findings"',
     ),
     ...sentence('Adoption holds the newer machines', heldNewer, ' indefinitely, because their backstops were postponed'),
     ...sentence('Newer machines may be missing here, because these backends could not be listed:', gaps),
   ]
-  return sentences.length === 0 ? null : sentences.join(' ')
 }

@@ -30,7 +30,7 @@ export const readMachine = async (
   { provider, config }: Pick<Checked, 'provider' | 'config'>,
   identity: ResourceIdentity,
   signal: AbortSignal,
-): Promise<{ read: MachineRead; reason: string | null; endedAt?: number | undefined }> => {
+): Promise<{ read: MachineRead; reason: string | null; endedAt?: number | undefined; error?: string }> => {
   const what = `checking ${identity.nativeId}`
   const options = { signal, ifThrottled: 'defer', failed: unknownOutcome } as const
   const answer = await callProvider(provider, what, options, (call) => provider.read(identity, config, { ...call, skipsDependents: true }))
@@ -38,6 +38,7 @@ export const readMachine = async (
   if (answer.kind === 'present' && answer.found.existence === 'going' && answer.found.endReason !== undefined)
     return { read: 'terminated', reason: redact(answer.found.endReason) }
   if (answer.kind === 'present' && answer.found.ended !== undefined) return { read: 'ended', reason: redact(answer.found.ended) }
+  if (answer.kind === 'unknown') return { read: 'unknown', reason: null, error: answer.error }
   if (answer.kind !== 'absent') return { read: answer.kind === 'present' ? 'present' : 'unknown', reason: null }
   const account = await callProvider(provider, what, options, (call) => provider.scope(config, call))
   if (account.kind !== 'known' || account.scope !== identity.scope) return { read: 'unknown', reason: null }
@@ -49,7 +50,14 @@ export const readMachine = async (
   }
 }
 
-const checkMachine = async (context: EngineContext, checked: Checked, ref: string, signal: AbortSignal): Promise<void> => {
+/** How the reads by id went. */
+export interface Reads {
+  answered: number
+  /** Of the first that failed. */
+  error: string | undefined
+}
+
+const checkMachine = async (context: EngineContext, checked: Checked, ref: string, reads: Reads, signal: AbortSignal): Promise<void> => {
   const { store, signals } = context
   const { backend, provider, config } = checked
   const known = await store.read((session) => findInstance(session, ref))
@@ -59,7 +67,9 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
   const leaseId = known.lease_id
   await admit(context, provider, identity, 'read')
   const askedAt = await store.now()
-  const { read, reason, endedAt } = await readMachine(checked, identity, signal)
+  const { read, reason, endedAt, error } = await readMachine(checked, identity, signal)
+  if (error === undefined) reads.answered++
+  reads.error ??= error
   const { visibilitySeconds } = provider
   const countsFrom = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: known.changed_at }, visibilitySeconds)
   const decision = decideCheck(read, { askedAt, countsFrom, notFoundSince: known.not_found_since, visibilitySeconds })
@@ -113,13 +123,14 @@ export const checkMachines = async (
   checked: Checked,
   refs: readonly string[],
   signal: AbortSignal,
-): Promise<void> => {
+): Promise<Reads> => {
+  const reads: Reads = { answered: 0, error: undefined }
   const queue = refs.values()
   const work = async (): Promise<void> => {
     for (const ref of queue) {
       if (signal.aborted) return
       try {
-        await checkMachine(context, checked, ref, signal)
+        await checkMachine(context, checked, ref, reads, signal)
       } catch (error) {
         if (error instanceof WaitsForBudget) return context.store.write((tx) => checkBy(tx, checked.backend, error.until))
         context.log.warn({ ref, error: errorText(error) }, 'could not check the machine of a lease')
@@ -127,4 +138,5 @@ export const checkMachines = async (
     }
   }
   await Promise.all(Array.from({ length: Math.min(concurrentReads, refs.length) }, work))
+  return reads
 }

@@ -24,6 +24,9 @@ import { leaseToken } from '../identity/lease-token.ts'
 import { companionsOf, conditionsOf, marked } from '../reports/marks.ts'
 import { leaseNotFound, resolveLease, resolveName } from './name.ts'
 import { leaseViews } from './views.ts'
+import { holdAmong, type HoldFacts } from '../../model/removal/blocks.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
+import { readObstacles } from '../../store/obstacles.ts'
 
 /** @throws LeaseholdError forbidden */
 export const requireManage = (actor: Actor, lease: LeaseRow): void => {
@@ -84,6 +87,12 @@ const filterOf = async (context: EngineContext, session: Session, actor: Actor, 
   }
 }
 
+const isHeld = (lease: LeaseView, holds: readonly HoldFacts[]): boolean => {
+  const { id, instanceID, project, scope, provider, location, cloudID } = lease
+  const resourceKeys = location === null || cloudID === null ? [] : [resourceKey(provider, location, cloudID)]
+  return isLive(lease.state) && holdAmong(holds, { resourceKeys, instanceId: instanceID, leaseId: id, project, scope }) !== undefined
+}
+
 export const listLeases = async (context: EngineContext, actor: Actor, input: ListInput): Promise<LeaseView[]> => {
   const now = await context.store.now()
   return context.store.read(async (session) => {
@@ -97,7 +106,9 @@ export const listLeases = async (context: EngineContext, actor: Actor, input: Li
             session,
             rows.map((row) => row.instance_id),
           )
-    return (await leaseViews(session, rows)).map((view) => {
+    const { holds } = await readObstacles(session, now)
+    return (await leaseViews(session, rows)).map((plain) => {
+      const view = isHeld(plain, holds) ? { ...plain, held: true } : plain
       const kind = kinds.get(view.instanceID)
       const perhapsKinds = companionsOf(context.providers, view.provider)
       return marked(view, shownBy(input, { ...view, kinds: kind === undefined ? null : [kind], perhapsKinds, labels: [view.labels] }))

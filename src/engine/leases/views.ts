@@ -100,6 +100,7 @@ const cleanupOf = (
       foundAgain: [],
       leftTo: null,
       ...(refusal && { needsPerson: true, refusal }),
+      ...(removal.closed_at === null && removal.closed_reason !== null && { hidden: removal.closed_reason }),
       ...(isOutOfReach(removal) && { accountUnreachable: true }),
     }
   if (lease.returned_at !== null) return { ...noCleanup, state: 'returned' }

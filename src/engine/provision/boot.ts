@@ -17,6 +17,7 @@ import { attemptEvent, replaceBox } from './end.ts'
 import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
 import { placementsOf, rejectedPlacements, withRejection } from './placement.ts'
 import { showReason } from './reason.ts'
+import { recordRefusal } from './health.ts'
 
 export const bootRead = (provider: Provider, found: FoundResource): BootRead => {
   const { readiness, readinessReason: why, readinessCode: code, readinessRetry: retry } = found
@@ -104,9 +105,12 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
       const rejection = retry === 'elsewhere' ? code : null
       await updateAttempt(tx, attempt.id, { error, ...(rejection === null ? {} : { rejection, ended_at: tx.now }) })
       await appendEvents(tx, [attemptEvent(tx, current, 'attempt.failed', { number: attempt.number, error })])
+      const isRefused = retry === 'never' && code !== 'boot_failed'
+      if (isRefused) await recordRefusal(tx, current, provider, { code, error })
       if (rejection === null) return replaceBox(tx, current, retry !== 'never', code, error)
       const rejected = withRejection(current, attempt, rejection)
       const next = nextPlacement(await placementsOf(tx, provider, rejected, attempt), rejectedPlacements(rejected), [])
+      if (next === undefined) await recordRefusal(tx, current, provider, { code, error })
       return replaceBox(tx, rejected, next !== undefined, rejection, error)
     }
     if (waiting !== null) {

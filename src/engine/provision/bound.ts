@@ -14,6 +14,7 @@ import { openRemovals } from '../remove/open.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { lifetimeMs, reload, type ProvisionWork } from './load.ts'
 import { event, fleetTarget, instanceTarget, leaseTarget, resolveAbout } from '../record.ts'
+import { recordHealth } from '../backends/health.ts'
 
 const endedCause = {
   cancelled: 'cancelled',
@@ -56,6 +57,7 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
     .where('id', '=', instance.id)
     .execute()
   if (!done) return
+  if (ready) await recordHealth(tx, work.backend, { kind: 'created' })
   const cloudId = attempt.native_id ?? attempt.ref
   if (!lease) {
     const about = { project: instance.project, targets: [...(fleet ? [fleetTarget(fleet)] : []), instanceTarget(instance)] }

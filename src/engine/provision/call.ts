@@ -8,7 +8,15 @@ import { redact } from '../../lib/redact.ts'
 import type { CreateOutcome, Provider } from '../../providers/contract.ts'
 import { pinInstallation } from '../../store/installation.ts'
 import { currentKey, listKeys } from '../../store/keys.ts'
-import { attemptById, companionsOf, identityColumns, placementOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import {
+  attemptById,
+  companionsOf,
+  identityColumns,
+  placementOf,
+  updateAttempt,
+  withVisibility,
+  type AttemptRow,
+} from '../../store/attempts.ts'
 import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds } from '../../store/instances.ts'
@@ -24,6 +32,7 @@ import { placementsOf, rejectedPlacements, withRejection } from './placement.ts'
 import { awaitsSetup, lifetimeMs, reload, type ProvisionWork } from './load.ts'
 import { showReason } from './reason.ts'
 import { event, instanceTarget, resolveAbout } from '../record.ts'
+import { recordRefusal } from './health.ts'
 
 /** How long a process takes to restart after a fork. */
 const restartMs = 2_000
@@ -40,6 +49,7 @@ export interface Caller {
   deadlineMs: number
   writesMac: boolean
   requested: Requested
+  visibilitySeconds: number
 }
 
 /**
@@ -76,7 +86,7 @@ export const beginCall = async (
     calledAt !== null ? (await listKeys(tx)).find((one) => one.id === firstKey) : caller.writesMac ? await currentKey(tx) : undefined
   const first = calledAt === null ? null : (JSON.parse(fresh.attempt.requested ?? 'null') as Requested | null)
   const epoch = first?.epoch ?? own.epoch
-  const requested = JSON.stringify({ ...caller.requested, epoch })
+  const requested = JSON.stringify({ ...caller.requested, epoch, visibilitySeconds: caller.visibilitySeconds })
   const watchAt = tx.now + lifetimeMs(fresh.lease, tx.now) - lookAheadMs
   const values = {
     called_by: caller.replicaId,
@@ -93,7 +103,7 @@ export const beginCall = async (
           requested,
           watch_at: watchAt,
         }
-      : { repeats: repeats + 1, absent_since: null, absent_count: 0 }),
+      : { repeats: repeats + 1, absent_since: null, absent_count: 0, ...withVisibility(fresh.attempt, caller) }),
   }
   await updateAttempt(tx, id, values)
   const mac = key ? makeMac(key, { installation: own.installation_id, scope, ref, attempt: token, epoch }) : null
@@ -179,6 +189,7 @@ export const applyRejected = async (
   const next = rejection === null ? undefined : nextPlacement(await placementsOf(tx, provider, updated, attempt), rejected, [])
   if (next === undefined || fresh.wanted.kind !== 'wanted') {
     const tried = rejected.length > 1 ? ` (tried ${rejected.map(placementText).join('; ')})` : ''
+    if (next === undefined) await recordRefusal(tx, fresh, provider, { code: outcome.code, error })
     return failCreate(tx, lock, work, outcome.code, error + tried)
   }
   const payload = { number: attempt.number, error: `${placementText(placementOf(attempt))}: ${error}` }

@@ -33,6 +33,8 @@ import { choosePlacement, needsHost, rejectedPlacements } from './placement.ts'
 import { prepareBox } from './prepare.ts'
 import { showReason } from './reason.ts'
 import { requestOf } from './request.ts'
+import { recordHealth, unreadAccount } from '../backends/health.ts'
+import { recordRefusal } from './health.ts'
 
 const callCreate = async (
   context: EngineContext,
@@ -122,7 +124,7 @@ export const provisionPipeline = (
   const reached = async (lock: RowLock, work: ProvisionWork, provider: Provider, as?: Parameters<Reach>[3]): Promise<Unreached | null> => {
     const { instance, attempt, config } = work
     if (!attempt) return null
-    if (!work.hasBackend) return { why: `backend ${instance.backend} was removed`, reached: null, missing: 'backend_removed' }
+    if (!work.backend) return { why: `backend ${instance.backend} was removed`, reached: null, missing: 'backend_removed' }
     return reach({ project: instance.project, backend: instance.backend, provider, config }, attempt.scope, lock.signal, as)
   }
 
@@ -148,6 +150,7 @@ export const provisionPipeline = (
       installation: context.installation.installation_id,
       deadlineMs,
       writesMac: provider.writesMac === true,
+      visibilitySeconds: provider.visibilitySeconds,
       requested: requestToRecord(provider, work.config, JSON.parse((work.fleet ?? work.lease)?.labels ?? '{}') as Record<string, string>),
     }
     const begun = await store.write(async (tx) => {
@@ -226,6 +229,8 @@ export const provisionPipeline = (
         const rejection = isNew ? await accountRejection(tx, context, attempt, unreached) : null
         if (rejection !== null) return applyRejected(tx, lock, work, provider, rejection)
         if (isNew) await showReason(tx, work, redact(`retrying, because ${why}`))
+        const unread = isNew && work.backend ? unreadAccount(context, work.backend, 'creates', unreached) : null
+        if (unread) await recordHealth(tx, work.backend, unread)
         return applyOutOfReach(tx, lock, work, why)
       })
       if (work.lease) signals.changed(work.lease.id)
@@ -256,9 +261,11 @@ export const provisionPipeline = (
         await store.write((tx) => openNextAttempt(tx, lock, work, provider))
         break
       case 'give-up':
-        await store.write((tx) =>
-          failCreate(tx, lock, work, 'create_interrupted', 'the create was interrupted, and no resource was created'),
-        )
+        await store.write(async (tx) => {
+          await failCreate(tx, lock, work, 'create_interrupted', 'the create was interrupted, and no resource was created')
+          // A call that a crash interrupted has no error.
+          if (attempt?.error) await recordRefusal(tx, work, provider, { code: 'create_interrupted', error: attempt.error })
+        })
         break
       default:
         step satisfies never

@@ -5,7 +5,7 @@ import type { InstanceId } from '../../model/ids.ts'
 import type { Wanted } from '../../model/provision/index.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
-import { findBackend } from '../../store/backends.ts'
+import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { fleetOf, type FleetRow } from '../../store/fleets.ts'
 import { stillLocked } from '../../store/due.ts'
 import { instancesByIds, lockInstances, type InstanceRow } from '../../store/instances.ts'
@@ -27,7 +27,8 @@ export interface ProvisionWork {
   /** The newest one. */
   attempt: AttemptRow | undefined
   config: Record<string, unknown>
-  hasBackend: boolean
+  /** Undefined once it has been removed. */
+  backend: BackendRow | undefined
   wanted: Wanted
 }
 
@@ -73,7 +74,7 @@ const assemble = async (session: Session, instance: InstanceRow, lease: LeaseRow
     attempts,
     attempt: attempts.at(-1),
     config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown>,
-    hasBackend: backend !== undefined,
+    backend,
     wanted: instance.host_zone === null ? wantedBy(lease, fleet, now) : { kind: 'wanted', replayable: true },
   }
 }

@@ -2,7 +2,7 @@
 import { nextLookUpMs, isAbsenceVerified } from '../../model/provision/index.ts'
 import { redact } from '../../lib/redact.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { attemptById, identityColumns, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import { attemptById, identityColumns, updateAttempt, visibilityOf, withVisibility, type AttemptRow } from '../../store/attempts.ts'
 import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Tx } from '../../store/store.ts'
@@ -81,7 +81,7 @@ export interface LookupStart {
 /** Whether one more lookup that finds nothing proves the attempt absent. */
 export const closesAttempt = (attempt: AttemptRow, provider: Provider, { at, callEnded }: LookupStart): boolean => {
   const facts = { absentSince: attempt.absent_since ?? at, absentCount: attempt.absent_count + 1, deadlineAt: attempt.deadline_at }
-  return isAbsenceVerified(facts, provider.visibilitySeconds, callEnded, at)
+  return isAbsenceVerified(facts, visibilityOf(attempt, provider), callEnded, at)
 }
 
 /** @param remains what the attempt created besides its machine; it is removed when the attempt closes */
@@ -103,9 +103,10 @@ export const applyNotFound = async (
   await updateAttempt(tx, fresh.attempt.id, {
     absent_since: sighted.absent_since,
     absent_count: sighted.absent_count,
+    ...withVisibility(fresh.attempt, provider),
     ...(absent ? { outcome: 'absent' as const, ended_at: tx.now } : {}),
   })
-  await retryAfter(tx, lock, fresh, closesNext ? 0 : nextLookUpMs(provider.visibilitySeconds))
+  await retryAfter(tx, lock, fresh, closesNext ? 0 : nextLookUpMs(visibilityOf(fresh.attempt, provider)))
   if (!absent) return
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.absent', { number: fresh.attempt.number })])
   if (leftovers.length > 0)

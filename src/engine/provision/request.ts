@@ -1,5 +1,5 @@
 /** Builds the request for a provider's `create`. */
-import { brokeredLabels, fleetLabels, withholdsToken } from '../../model/labels/index.ts'
+import { brokeredLabels, fleetLabels, labelValue, projectLabel, withholdsToken } from '../../model/labels/index.ts'
 import { setupOf } from '../../model/provision/setup.ts'
 import type { CreateRequest } from '../../providers/contract.ts'
 import { placementOf, type AttemptRow } from '../../store/attempts.ts'
@@ -45,7 +45,7 @@ export const requestOf = (
   const provider = withTiming(providerOf(context, instance.provider), work.config)
   // User data and pod specifications can be read through a cloud's API, so the CLI passes the token when it enters a remote box.
   const hasToken = lease && !fleet && !isRemote(provider) && !withholdsToken(lease.labels)
-  const labels = labelsOf(work)
+  const labels = { ...labelsOf(work), [projectLabel]: labelValue(instance.project) }
   return {
     ref: instance.ref,
     installation: context.installation.installation_id,

@@ -1,4 +1,5 @@
 /** Finishes removals whose members are all verified gone. An accepted request is never enough to make an instance `terminated`. */
+import { redact } from '../../lib/redact.ts'
 import { isSameMember, memberNames, type Member } from '../../model/removal/identity.ts'
 import { goneOf } from '../../model/removal/record.ts'
 import type { FinishStep, Proof } from '../../model/removal/steps.ts'
@@ -7,7 +8,7 @@ import { lockIn, updateEach } from '../../store/bulk.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds, terminateInstances } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
-import { closeGivenUp, markGone } from '../../store/removal-writes.ts'
+import { closeGivenUp, markGone, markHidden } from '../../store/removal-writes.ts'
 import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import { event, reportContradictions } from '../record.ts'
@@ -105,6 +106,10 @@ export const writeFinished = async (tx: Tx, items: readonly Finished[], locks?: 
     tx,
     finished.map((one) => ({ ...one, row: one.pass.removal })),
   )
+  for (const { pass, proofs } of finished) {
+    const hidden = proofs.find(({ isHidden }) => isHidden)
+    if (hidden) await markHidden(tx, pass.removal, redact(hidden.proof))
+  }
   await recordProofs(
     tx,
     verified.flatMap(({ pass, proofs }) => proofs.map((proof) => [pass.removal, proof] as const)),

@@ -18,6 +18,7 @@ import { withSignature } from '../keeping/ownership.ts'
 import { findByRef, inspectGroup, operationError, readMember } from './calls.ts'
 import { recordMachineState } from './charge.ts'
 import { type Pass, providerOfPass } from './pass.ts'
+import { visibilityOf } from '../../store/attempts.ts'
 
 const readAccount = (pass: Pass, provider: Provider, as: Parameters<Reach>[3]): Promise<Unreached | null> => {
   const { removal, config, backendMissing } = pass
@@ -29,8 +30,8 @@ const readAccount = (pass: Pass, provider: Provider, as: Parameters<Reach>[3]): 
   )
 }
 
-const windowEndOf = ({ context, facts: { removal } }: Pass, provider: Provider): Promise<number | null> =>
-  consistencyWindowEnd(context.store, absenceProvableAt(removal, provider.visibilitySeconds), removal.openedAt)
+const windowEndOf = ({ context, attempt, facts: { removal } }: Pass, provider: Provider): Promise<number | null> =>
+  consistencyWindowEnd(context.store, absenceProvableAt(removal, visibilityOf(attempt, provider)), removal.openedAt)
 
 const readState = async (pass: Pass, provider: Provider, member: Member): Promise<MemberState> => {
   const { removal } = pass.facts

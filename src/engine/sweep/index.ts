@@ -48,6 +48,9 @@ import { recordVanished } from './vanished.ts'
 import { recordCells, type Watermarks } from './watermarks.ts'
 import { orphanWait } from './approval-wait.ts'
 import { recordWaiting } from './waiting-plan.ts'
+import { listingFailure } from '../../model/sweep/inventory.ts'
+import { recordHealth } from '../backends/health.ts'
+import { healthOfSweep } from './health.ts'
 
 const nothingFound = {
   verdicts: {},
@@ -221,6 +224,10 @@ const apply = async (
     const ended = sweepOutcome(facts)
     const watermarks: Watermarks = inspection.kind === 'inspected' ? await recordCells(tx, work, inspection, ended) : new Map()
     const circuitUntil = await recordCircuit(tx, work, inspection)
+    const health = healthOfSweep(context, work, inspection)
+    if (health) await recordHealth(tx, work.backend, health)
+    // A denied listing is cheap, so it is repeated at the usual interval, and a granted permission is soon noticed.
+    const isDenied = inspection.kind === 'inspected' && listingFailure(inspection.inventory)?.cause === 'denied'
     const reported =
       circuitUntil === null
         ? ended
@@ -258,7 +265,7 @@ const apply = async (
           outcome: ended.outcome,
           ...(inspection.kind === 'inspected' ? { let_pass: null } : {}),
         },
-        after.failures,
+        isDenied ? 0 : after.failures,
         circuitUntil,
       )
     return ended

@@ -6,12 +6,12 @@ import { createHash } from 'node:crypto'
 import { giveWay } from '../../lib/turns.ts'
 import { showsBound, type SweepPolicy } from '../../model/sweep/evidence.ts'
 import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
-import { cellKey, type CoverageReport } from '../../model/sweep/inventory.ts'
+import { cellKey } from '../../model/sweep/inventory.ts'
 import { isRef } from '../../model/ids.ts'
 import { isPlainlyTracked } from '../../model/sweep/plainly-tracked.ts'
 import { isReportable } from '../../model/sweep/reportable.ts'
 import { isBare } from '../../model/sweep/tag-shape.ts'
-import type { Contradiction, ListedResource } from '../../providers/contract.ts'
+import type { Contradiction, Coverage, ListedResource } from '../../providers/contract.ts'
 import { boundEvidenceOf, evidenceOf } from '../../store/evidence.ts'
 import type { EngineContext } from '../context.ts'
 import { viewBound, type BoundView } from './bound.ts'
@@ -23,7 +23,7 @@ export interface Listing {
   startedAt: number
   endedAt: number
   locations: readonly string[]
-  coverage: CoverageReport[]
+  coverage: Coverage[]
   /** The number of resources that the provider returned, by `cellKey`. */
   resources: Map<string, number>
   /** The hash of the last page, which covers all before it, by `cellKey`. */

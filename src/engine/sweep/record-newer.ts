@@ -7,9 +7,18 @@ import { holdAmong, type HoldFacts } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { leader } from '../../model/sweep/group.ts'
 import { completeCell } from '../../model/sweep/inventory.ts'
-import { createdAtOf, hasBothProofs, isUnknownGroup, shouldRecord, shownBackstop, wasPostponed } from '../../model/sweep/newer.ts'
+import {
+  createdAtOf,
+  hasBothProofs,
+  isUnknownGroup,
+  labelledBackend,
+  shouldRecord,
+  shownBackstop,
+  wasPostponed,
+} from '../../model/sweep/newer.ts'
 import type { OwnIdentity } from '../../model/sweep/own-identity.ts'
 import { identityColumns } from '../../store/attempts.ts'
+import { listBackends } from '../../store/backends.ts'
 import { stillLocked } from '../../store/due.ts'
 import { insertNewerAttempt, type NewerAttempt } from '../../store/newer.ts'
 import { readObstacles } from '../../store/obstacles.ts'
@@ -21,11 +30,27 @@ import { requestedFrom } from '../keeping/requested.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import type { Classified } from './classify.ts'
 import type { Inspected } from './inspected.ts'
-import { backstopPolicyOf, type SweepWork } from './load.ts'
+import { backstopPolicyOf, unenrolledWork, type SweepWork } from './load.ts'
+import { locationsOf } from './run.ts'
 import { listedIdentity } from './sightings.ts'
 
+interface Recorder extends Pick<SweepWork, 'backend' | 'provider' | 'config'> {
+  project: string
+  locations: readonly string[]
+}
+
+/** The backends of the account that can take a record, beginning with the sweeping one. */
+const recordersOf = async (context: EngineContext, work: SweepWork, scope: string): Promise<Recorder[]> => {
+  const backends = await context.store.read((session) => listBackends(session, null))
+  const sharing = backends.filter((one) => one.scope === scope && one.project !== work.backend.project && one.deleted_at === null)
+  const others = await Promise.all(sharing.map((backend) => unenrolledWork(context, backend)))
+  const works = [work, ...others.filter((one) => one !== undefined)]
+  return Promise.all(works.map(async (one) => ({ ...one, project: one.backend.project, locations: await locationsOf(context, one) })))
+}
+
 /** The immutable ids are recorded, so that a later resource with the same name and tags is not taken for a member. */
-const attemptFor = (tx: Tx, { backend, provider, config }: SweepWork, { group }: Classified, own: OwnIdentity): NewerAttempt => {
+const attemptFor = (tx: Tx, work: SweepWork, labelled: Recorder | undefined, { group }: Classified, own: OwnIdentity): NewerAttempt => {
+  const { backend, provider, config } = labelled ?? work
   const verified = group.members.filter((member) => hasBothProofs(member, own))
   const companions = verified.filter((member) => member !== group.owner)
   const machine = group.owner && listedIdentity(group.owner)
@@ -40,7 +65,11 @@ const attemptFor = (tx: Tx, { backend, provider, config }: SweepWork, { group }:
     location: group.location,
     opened_at: openedAt,
     deadline_at: openedAt + provider.createDeadlineSeconds * 1000,
-    requested: JSON.stringify({ ...requestedFrom(provider, config, {}), isNewerThanBackup: true }),
+    requested: JSON.stringify({
+      ...requestedFrom(provider, config, {}),
+      isNewerThanBackup: true,
+      ...(labelled && { isProjectLabelled: true }),
+    }),
     members: JSON.stringify(companions.map((member) => ({ resource: listedIdentity(member), cascade: false }))),
     choice: JSON.stringify(group.owner?.choice ?? {}),
     backstop_at: shownBackstop(group.owner, backstopPolicyOf(provider))?.at ?? null,
@@ -67,6 +96,7 @@ export const recordNewer = async (context: EngineContext, lock: RowLock, work: S
     return isUnknownGroup(verdict.reason) && !mayHideMachine && leader(group).resource.scope === inspected.scope
   })
   if (unknown.length === 0) return false
+  const recorders = await recordersOf(context, work, inspected.scope)
   return context.store.write(async (tx) => {
     if ((await stillLocked(tx, 'cleanups', [lock])).size === 0) return false
     const own = await readOwnIdentity(tx, context.installation.installation_id, provider.writesMac === true)
@@ -77,9 +107,10 @@ export const recordNewer = async (context: EngineContext, lock: RowLock, work: S
     const { holds } = await readObstacles(tx, tx.now)
     for (const one of wanted) {
       const { labels, name } = leader(one.group)
-      const isNew = await insertNewerAttempt(tx, redact(labels?.['slug'] ?? name), attemptFor(tx, work, one, own))
+      const attempt = attemptFor(tx, work, labelledBackend(one.group, recorders), one, own)
+      const isNew = await insertNewerAttempt(tx, redact(labels?.['slug'] ?? name), attempt)
       const why = isNew ? whyNewerIsHeld(work, one, holds) : null
-      if (why !== null) await holdAsPossiblyKept(tx, { type: 'resource', id: one.target, name: one.target }, work.backend.project, why)
+      if (why !== null) await holdAsPossiblyKept(tx, { type: 'resource', id: one.target, name: one.target }, attempt.project, why)
     }
     return wanted.length > 0
   })

@@ -1,5 +1,5 @@
 /** The sweep report: what a sweep covered, saw and concluded. It is the evidence for the sweep's removals. */
-import { cellKey, nothingListed, type Guard, type Inventory } from '../../model/sweep/inventory.ts'
+import { cellKey, listingFailure, type Guard } from '../../model/sweep/inventory.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import type { Ended } from '../../model/sweep/index.ts'
 import type { UntrackedListView } from '../../model/wire/index.ts'
@@ -79,11 +79,6 @@ const guardText = (guard: Guard): string => {
   }
 }
 
-const listingError = (inventory: Inventory): string | null => {
-  const why = nothingListed(inventory)
-  return why === null ? null : `nothing could be listed: ${why}`
-}
-
 export const reportOf = (
   inspection: Inspection,
   mode: string,
@@ -142,7 +137,7 @@ export const reportOf = (
         forReview: inspection.forReview as Record<string, number>,
         plan: planOf(plan),
         untracked: inspection.untracked.report,
-        error: listingError(inventory),
+        error: listingFailure(inventory)?.text ?? null,
       }
     }
   }

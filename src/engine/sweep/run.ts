@@ -21,10 +21,11 @@ import { findUntracked } from './untracked.ts'
 import { classifyVanished } from './vanished.ts'
 import type { Inspected } from './inspected.ts'
 import { countForReview } from './for-review.ts'
+import { unreadCause, type Unreached } from '../backends/reachability.ts'
 
 export type Inspection =
   | Inspected
-  | { kind: 'raised'; startedAt: number; error: string }
+  | { kind: 'raised'; startedAt: number; error: string; cause?: Unreached['cause'] }
   /** The credentials lead to a different account than the backend's, so nothing is classified. */
   | { kind: 'stranded'; startedAt: number; reached: string }
 
@@ -38,14 +39,19 @@ export const locationsOf = async (context: EngineContext, work: SweepWork): Prom
   return [...new Set([...configured, ...used])].toSorted()
 }
 
-const reachedScope = async (work: SweepWork, signal: AbortSignal): Promise<{ scope: string; account: string } | { error: string }> => {
+const reachedScope = async (
+  work: SweepWork,
+  signal: AbortSignal,
+): Promise<{ scope: string; account: string } | { error: string; cause: Unreached['cause'] }> => {
   const answer = await callProvider(
     work.provider,
     'reading the account',
     { signal, ifThrottled: 'defer', failed: unknownOutcome },
     (call) => work.provider.scope(work.config, call),
   )
-  return answer.kind === 'known' ? { scope: answer.scope, account: answer.description } : { error: answer.error }
+  return answer.kind === 'known'
+    ? { scope: answer.scope, account: answer.description }
+    : { error: answer.error, cause: unreadCause(answer) }
 }
 
 const classifyListing = async (
@@ -74,7 +80,7 @@ const classifyListing = async (
 export const inspect = async (context: EngineContext, work: SweepWork, signal: AbortSignal): Promise<Inspection> => {
   const startedAt = await context.store.now()
   const reached = await reachedScope(work, signal)
-  if ('error' in reached) return { kind: 'raised', startedAt, error: reached.error }
+  if ('error' in reached) return { kind: 'raised', startedAt, ...reached }
   const { scope } = reached
   if (work.backend.scope !== null && work.backend.scope !== scope) return { kind: 'stranded', startedAt, reached: scope }
   const policy = await policyOf(context, work, scope, startedAt)

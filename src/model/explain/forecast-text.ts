@@ -218,7 +218,10 @@ export const filesText = ({ ends, standing, remaining, machine, stays }: Forecas
     return null
   if (contents === 'shared') return 'Its commands work in your own folder, and those files stay.'
   const subject = contents === 'services' ? "Its files and its services' data" : 'Its files'
-  if (first?.condition === 'wipe-fails') return `${subject} are being deleted.`
+  if (first?.condition === 'wipe-fails')
+    return first.blockedBy.some(({ kind }) => kind === 'hold')
+      ? `${subject} are untouched until the hold ends.`
+      : `${subject} are being deleted.`
   const end = `are deleted with the box${stays.length > 0 ? ', except on a disk that stays' : ''}`
   return first?.action === 'stop' && !lasts ? `${subject} outlast the stop, and ${end}.` : `${subject} ${end}.`
 }

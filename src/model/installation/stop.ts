@@ -35,6 +35,9 @@ export const unlistedBoxesText =
 export const unrecordedText = (count: number): string =>
   `there is no record of ${counted(count, 'machine')} that this installation created; "leasehold findings" lists each as a contradiction`
 
+export const recordedElsewhereText = (count: number): string =>
+  `another project has the record of ${counted(count, 'box', 'boxes')} from after the restored backup that may be this project's; ask an operator of all projects for "leasehold findings"`
+
 /** For the holder of a lease that the coordinator does not know. Nothing expires it, and `stop` cannot find it. */
 export const unknownLeaseText = (id: string): string =>
   `the coordinator has no record of lease ${id}, perhaps because its database was restored. Its box may still exist: ask an operator to find it with "leasehold findings"`

@@ -16,6 +16,10 @@ export interface Requested {
   epoch?: number
   /** The request is unknown: a sweep recorded the group after a restore, because it is newer than the backup. */
   isNewerThanBackup?: true
+  /** Of such a group: its label chose its project. Otherwise it may belong to any project of its account. */
+  isProjectLabelled?: true
+  /** The longest `visibilitySeconds` that the attempt has seen. Lowering the setting must not shorten its proof of absence. */
+  visibilitySeconds?: number
 }
 
 export interface RequestFacts {

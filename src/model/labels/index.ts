@@ -52,6 +52,9 @@ export const checkUserLabels = (labels: Record<string, string>): Record<string, 
   return labels
 }
 
+/** Names a machine's project. After a restore it chooses the project that gets the record, and it proves nothing. */
+export const projectLabel = 'leasehold_project'
+
 /** The label that records the create option `withholdToken`. */
 export const tokenWithheld = { lease_token: 'withheld' } as const
 

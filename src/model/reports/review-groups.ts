@@ -2,6 +2,7 @@
 import { iso } from '../../lib/iso-time.ts'
 import { findingCodes, type FindingCode } from '../codes.ts'
 import { sumByCurrency, toMicros } from '../cost.ts'
+import { verdictReasons, type VerdictReason } from '../sweep/verdict-reasons.ts'
 import type { Price, ReviewGroupView } from '../wire/index.ts'
 
 export interface ReviewSubject {
@@ -32,13 +33,14 @@ const costOf = (subjects: readonly ReviewSubject[]): ReviewGroupView['perHour'] 
 const largest = (sums: ReviewGroupView['perHour']): number => Math.max(-1, ...sums.map(({ amount }) => amount))
 
 const groupOf = (entries: readonly ReviewEntry[]): ReviewGroupView => {
-  const { code, plan, message, since } = entries[0] as ReviewEntry
+  const { code, reason, plan, message, since } = entries[0] as ReviewEntry
+  const shared = verdictReasons[reason as VerdictReason]?.text ?? findingCodes[code]
   const subjects = entries.flatMap((entry) => entry.subjects)
   const costed = subjects.map((subject) => ({ ...subject, cost: largest(costOf([subject])) }))
   const shown = costed.toSorted((a, b) => b.cost - a.cost).slice(0, mostSubjects)
   return {
     code,
-    message: entries.every((entry) => entry.message === message) ? message : findingCodes[code],
+    message: entries.every((entry) => entry.message === message) ? message : shared,
     findings: entries.length,
     since: iso(since),
     perHour: costOf(subjects),

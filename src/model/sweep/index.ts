@@ -1,6 +1,6 @@
 /** Decides when a sweep lists, what its outcome is, and when the next one is due. Times are in ms. */
 import { counted } from '../../lib/counted.ts'
-import { cellsNot, nothingListed, type Inventory } from './inventory.ts'
+import { cellsNot, listingFailure, type Inventory } from './inventory.ts'
 import type { SweepMode } from '../settings/sweep.ts'
 import { reasonOf, type VerdictReason } from './verdict-reasons.ts'
 
@@ -125,7 +125,8 @@ export interface Ended {
 /** `failed` takes precedence over `unsettled`, and that over `clean`. */
 export const sweepOutcome = (facts: SweepFacts): Ended => {
   const failed: string[] = []
-  if (facts.listing === 'raised' || (facts.inventory !== null && nothingListed(facts.inventory) !== null)) failed.push('the listing failed')
+  if (facts.listing === 'raised' || (facts.inventory !== null && listingFailure(facts.inventory) !== null))
+    failed.push('the listing failed')
   if (facts.deletionsFailed > 0) failed.push(`${counted(facts.deletionsFailed, 'deletion')} failed`)
   if (failed.length > 0) return { outcome: 'failed', why: failed }
   const why: string[] = []

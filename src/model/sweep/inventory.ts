@@ -191,6 +191,17 @@ export const nothingListed = (inventory: Inventory): string | null => {
   return first.state.why
 }
 
+/** Why nothing at all was listed. `denied`: only permissions are missing, which says nothing about the account's other backends. */
+export const listingFailure = (inventory: Inventory): { cause: 'failed' | 'denied'; text: string } | null => {
+  const { cells } = inventory
+  if (cells.length === 0 || cells.some(({ state, pages }) => state.kind === 'complete' || (state.kind === 'partial' && pages > 0)))
+    return null
+  const [why] = cells.flatMap(({ state }) => (state.kind === 'partial' ? [state.why] : []))
+  if (why !== undefined) return { cause: 'failed', text: `nothing could be listed: ${why}` }
+  const permissions = new Set(cells.flatMap(({ state }) => (state.kind === 'denied' ? [state.permission] : [])))
+  return { cause: 'denied', text: `every listing was denied: grant the credentials ${[...permissions].join(', ')}` }
+}
+
 /**
  * Whether this inventory advances the quarantines in a location. The owner kind must be complete and no cell there partial, so that groups
  * are whole. A denied kind blocks only itself.

@@ -1,10 +1,12 @@
 /**
  * Groups that this installation created after the backup that its database was restored from. Tags do not show whether such a group is
- * still in use, or by which project. So it is recorded without a lease, and only a discard lets a sweep delete it.
+ * still in use. So it is recorded without a lease, and only a discard lets a sweep delete it.
  */
 import { iso } from '../../lib/iso-time.ts'
 import { isLaterThanRecorded } from '../keeping/backstop.ts'
 import type { ReadMember } from '../keeping/member.ts'
+import { idleLifeMs } from '../fleet/index.ts'
+import { labelValue, projectLabel } from '../labels/index.ts'
 import type { SweepPolicy } from './evidence.ts'
 import { leader, type Group } from './group.ts'
 import type { ObservedResource } from './observed-resource.ts'
@@ -49,6 +51,18 @@ export const shouldRecord = (reason: VerdictReason, group: Group, own: OwnIdenti
   return rewindOf(reason, group, own) === null && (createdAtOf(group) ?? Infinity) <= own.adoptedAt
 }
 
+/**
+ * The backend of the project that the group's label names; undefined if none of that project lists the group.
+ * @param backends those of the group's account, the sweeping one first
+ */
+export const labelledBackend = <B extends { project: string; locations: readonly string[] }>(
+  group: Group,
+  backends: readonly B[],
+): B | undefined =>
+  backends.find(
+    ({ project, locations }) => labelValue(project) === leader(group).labels?.[projectLabel] && locations.includes(group.location),
+  )
+
 export interface ShownBackstop {
   at: number
   /** It stops the machine, and its files stay. */
@@ -80,13 +94,36 @@ export const wasPostponed = (machine: Shown | null, policy: BackstopPolicy): boo
 export const labelledOwner = ({ labels }: Shown): string | null =>
   labels?.['fleet'] === undefined ? (labels?.['owner'] ?? null) : `fleet:${labels['fleet']}`
 
+/** A pool's box names no lease. A lease moves its backstop to the end of the TTL, which is usually earlier than a spare box's. */
+const poolUserText = (machine: Shown, policy: BackstopPolicy): string => {
+  const createdAt = labelledMs(machine, 'created_at')
+  const spareUntil = createdAt === null ? 0 : createdAt + idleLifeMs + (policy.backstop?.afterTtlMs ?? 0)
+  const isShortened = machine.backstopAt !== undefined && isLaterThanRecorded(spareUntil, machine.backstopAt)
+  return isShortened ? "user unknown, probably leased because its backstop is earlier than a spare box's" : 'user unknown, may be leased'
+}
+
 /** Such as `owner ann, backstop at 2026-06-01T12:00:00.000Z`. */
 export const ownerAndDeadline = (group: { owner: Shown | null; members: readonly Shown[] }, policy: BackstopPolicy): string => {
-  const owner = `owner ${group.members.flatMap((member) => labelledOwner(member) ?? [])[0] ?? 'unknown'}`
-  if (group.owner === null) return `${owner}, without a machine`
+  const named = `owner ${group.members.flatMap((member) => labelledOwner(member) ?? [])[0] ?? 'unknown'}`
+  if (group.owner === null) return `${named}, without a machine`
+  const owner = group.owner.labels?.['fleet'] === undefined ? named : `${named}, ${poolUserText(group.owner, policy)}`
   const backstop = shownBackstop(group.owner, policy)
   if (backstop !== null) return `${owner}, backstop at ${iso(backstop.at)}`
   const end = labelledEnd(group.owner)
   const ttl = end === null ? '' : `, TTL until ${iso(end)}`
   return `${owner}${ttl}, ${policy.backstop === undefined ? 'no backstop' : 'backstop unknown'}`
+}
+
+/** A row of adoption's preview. `project` is what its label says, and `details` has its owner and deadline. */
+export interface NewerMachine {
+  target: string
+  slug: string
+  project: string
+  details: string
+}
+
+/** In the details of the error that asks for an adoption's confirmation. `effects` leaves the newer machines to `newer`. */
+export interface AdoptionPreview {
+  effects: string[]
+  newer: NewerMachine[]
 }

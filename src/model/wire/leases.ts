@@ -26,6 +26,8 @@ export interface CleanupView {
   goneAt: string | null
   /** True from the third consecutive failure. */
   stuck: boolean
+  /** Only with `gone`: why the provider hid the box instead of deleting it. No call can do more. */
+  hidden?: string
   heldBy: string | null
   /** Who closed it without verification: an operator, or `system` if another removal took over. Null if it was not closed. */
   closedBy: string | null
@@ -114,6 +116,8 @@ export interface LeaseView {
   }
   /** When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be. */
   destroyedAt?: string
+  /** Only in a list, for a live lease that a hold protects from deletion. */
+  held?: boolean
   /** The type that the machine has, on a provider with types. */
   machineType?: string
   /** Only in a list with `forecast=true`, for a lease whose machine runs. */

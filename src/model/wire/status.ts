@@ -107,7 +107,7 @@ export interface ReviewQueueView {
 /** Open findings with the same code and reason. Each plan is a group of its own. */
 export interface ReviewGroupView {
   code: string
-  /** The findings' message or, if theirs differ, the meaning of the code. */
+  /** The findings' message or, if theirs differ, the meaning of their reason or code. */
   message: string
   findings: number
   /** When the oldest was first seen. */
@@ -126,8 +126,10 @@ export interface FailingBackendView {
   backend: string
   /** Null if its account was never read. */
   scope: string | null
+  /** What is failing. Older coordinators omit it, and report only reads. */
+  work?: 'creates' | 'reads'
   error: string
-  /** When the first of its consecutive failed or incomplete listings began. */
+  /** The first of its consecutive failures. */
   since: string
 }
 
@@ -149,7 +151,7 @@ export interface StatusView {
   untracked?: number
   /** Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while. */
   circuits: CircuitView[]
-  /** Backends whose last sweep could not list all of their account. */
+  /** Backends whose creates or reads keep failing, with one entry for each of the two. */
   failingBackends?: FailingBackendView[]
   /** Only accounts limited by a setting or by their provider. */
   budgets: BudgetView[]

@@ -47,6 +47,7 @@ import { services } from './0042-services.ts'
 import { fleetUpkeep } from './0043-fleet-upkeep.ts'
 import { volumeWriters } from './0044-volume-writers.ts'
 import { ttlWarning } from './0045-ttl-warning.ts'
+import { backendHealth } from './0046-backend-health.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -95,4 +96,5 @@ export const migrations: readonly Migration[] = [
   fleetUpkeep,
   volumeWriters,
   ttlWarning,
+  backendHealth,
 ]

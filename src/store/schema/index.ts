@@ -144,6 +144,8 @@ export interface BackendsTable {
   deleted_at: number | null
   /** When the machines of its active leases are next checked; null before the first check. */
   check_due_at: Generated<number | null>
+  /** `Health` as JSON; null if nothing is failing. */
+  health: Generated<string | null>
 }
 export interface ScopesTable {
   name: ScopeId

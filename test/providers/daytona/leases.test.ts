@@ -36,7 +36,8 @@ it.each([
   const w = await open()
   w.daytona.deletionsFail = deletionsFail
   const { id } = await w.lease()
-  await w.release(id)
+  const { cleanup } = await w.release(id)
+  expect(cleanup.hidden).toEqual(deletionsFail ? expect.stringContaining('the runner is unreachable') : undefined)
   const [removal] = await w.removalsOf(id)
   expect([removal.verdict, removal.summary.includes('the runner is unreachable')]).toEqual([verdict, deletionsFail])
   expect([(await w.sweep(3)).outcome, await w.findings()]).toEqual(['clean', []])

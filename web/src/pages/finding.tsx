@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { findingCodes, type FindingCode } from '../../../src/model/codes.ts'
 import type { FindingView } from '../../../src/model/wire/index.ts'
 import type { RemovalView } from '../../../src/model/wire/removals.ts'
-import { Discard, Resolve } from '../action.tsx'
+import { Discard, Dismiss, Resolve } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
@@ -24,6 +24,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
   const address = linkOfTarget(target)
   const actions = state === 'open' && (
     <>
+      {code !== 'plan-waiting' && <Dismiss finding={finding} />}
       {code !== 'plan-waiting' && <Resolve finding={finding} />}
       {isMachine && code !== 'untracked' && <KeepButtons type={type} id={id} explained={type === 'resource' ? explained : ofBox} />}
       {typeof plan === 'string' && (

@@ -1,6 +1,6 @@
 /** The first screen shows what fails, what needs review, what costs most and what is deleted next. Totals and history follow. */
 import type { JSX } from 'preact'
-import { machineKinds } from '../../../src/model/cost.ts'
+import { comparedByEnd, machineKinds } from '../../../src/model/cost.ts'
 import type { ActivityView, CostTotal, FindingView, MachineView, ReviewGroupView, StatusView } from '../../../src/model/wire/index.ts'
 import { Blocks, NotCounted, Warnings } from '../alerts.tsx'
 import { useData, withQuery, type Query } from '../api.ts'
@@ -136,7 +136,9 @@ const MostExpensive = (): JSX.Element => (
   </Card>
 )
 
-const NextDeletions = (): JSX.Element => (
+const compared = comparedByEnd(5)
+
+const NextDeletions = ({ running }: StatusView): JSX.Element => (
   <Card title="Next deletions" aside={<a href="#/machines?sort=end&order=asc">All</a>}>
     <Load from={useData<{ machines: MachineView[] }>('/machines?sort=end&order=asc&limit=5')}>
       {({ machines }) => (
@@ -148,7 +150,13 @@ const NextDeletions = (): JSX.Element => (
             When: ({ at }) => <DeletionTime at={at} />,
             By: ({ reason }) => <span class="muted">{reason}</span>,
           }}
-          empty={<Empty>No deletion is scheduled.</Empty>}
+          empty={
+            <Empty>
+              {running.count > compared
+                ? `No scheduled deletion was found, but at most ${compared} machines were compared.`
+                : 'No deletion is scheduled.'}
+            </Empty>
+          }
         />
       )}
     </Load>
@@ -191,7 +199,7 @@ export const Overview = (): JSX.Element => {
               <NeedsReview />
               <div class="pair">
                 <MostExpensive />
-                <NextDeletions />
+                <NextDeletions {...now} />
               </div>
             </div>
             {now.running.count > 0 && <Running {...now} />}

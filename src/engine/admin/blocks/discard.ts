@@ -162,7 +162,7 @@ export const getKeeping = async (context: EngineContext, actor: Actor, key: stri
   return (await readSigns(context, await resolveGroup(context, actor, key), signal)).view
 }
 
-/** No tag names the project of a box that is newer than a backup, so in a shared account it may be another project's. */
+/** A label proves nothing about the project of a box that is newer than a backup, so in a shared account it may be another project's. */
 const requireEveryOwner = async ({ store }: EngineContext, actor: Actor, { group, nativeId }: Subject): Promise<void> => {
   const { attempt } = group
   if (actor.project === null || !isNewerThanBackup(attempt)) return

@@ -5,14 +5,14 @@
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { describePlace, type Place } from '../../../model/installation/place.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { leftByForkText, unlistedBoxesText, unrecordedText } from '../../../model/installation/stop.ts'
+import { recordedElsewhereText, leftByForkText, unlistedBoxesText, unrecordedText } from '../../../model/installation/stop.ts'
 import type { InstallationView, StopView } from '../../../model/wire/installation.ts'
 import { listBackends } from '../../../store/backends.ts'
 import { requestSweepOf } from '../../../store/cleanups.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { lockInstallation, readInstallation, updateInstallation, type InstallationRow } from '../../../store/installation.ts'
 import { addKey, listKeys } from '../../../store/keys.ts'
-import { unrecordedMachines, unsweptSince } from '../../../store/newer.ts'
+import { hasGuessedProject, newerFindings, unrecordedMachines, unsweptSince } from '../../../store/newer.ts'
 import { readMark } from '../../../store/restore-marker.ts'
 import { readLocation } from '../../../store/location.ts'
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
@@ -22,7 +22,7 @@ import { requireGlobalAdmin, requireOperator, seesProject, type Actor } from '..
 import type { EngineContext } from '../../context.ts'
 import { adoptFleets } from '../../installation/adopt-fleets.ts'
 import { holdMachines, machineText, surveyMachines } from '../../installation/adopt-machines.ts'
-import { adoptionText, deletedByAdoption, listAccounts } from '../../installation/adopt-preview.ts'
+import { adoptionSentences, deletedByAdoption, listAccounts } from '../../installation/adopt-preview.ts'
 import { forkWithin } from '../../installation/fork.ts'
 import { moveLocalBackends } from '../../installation/local-backends.ts'
 import { freshKey } from '../../identity/keyring.ts'
@@ -30,6 +30,7 @@ import { event, resolveAbout } from '../../record.ts'
 import { installationTarget } from '../../installation/location-check.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { scopesOfProject } from '../access/scopes.ts'
+import type { AdoptionPreview } from '../../../model/sweep/newer.ts'
 
 const stopView = (row: StopRow): StopView => ({ scope: row.scope, code: row.code, why: row.why, since: iso(row.since_at) })
 
@@ -53,7 +54,10 @@ export const readNotCounted = async (session: Session, context: EngineContext, a
   if (unswept.some(({ project, provider }) => seesProject(actor, project) && isSwept(context, provider))) return unlistedBoxesText
   const scopes = actor.project === null ? null : await scopesOfProject(session, actor.project)
   const unrecorded = (await unrecordedMachines(session)).filter(({ scope }) => scopes?.has(scope ?? '') ?? true)
-  return unrecorded.length === 0 ? null : unrecordedText(unrecorded.length)
+  if (unrecorded.length > 0) return unrecordedText(unrecorded.length)
+  const newer = scopes === null || adoptedAt === null ? [] : await newerFindings(session)
+  const elsewhere = newer.filter((row) => row.project !== actor.project && scopes?.has(row.scope ?? '') && hasGuessedProject(row))
+  return elsewhere.length === 0 ? null : recordedElsewhereText(elsewhere.length)
 }
 
 /** For lists of machines. */
@@ -94,12 +98,13 @@ const reasonOf = (text: string): string => {
 const notStopped = (what: string): LeaseholdError =>
   new LeaseholdError('not_stopped', `nothing to ${what}: removals are not stopped, and this database shows no sign of being a copy`)
 
-const unconfirmed = (effects: string | null): LeaseholdError =>
+const unconfirmed = (effects: string | null, preview: AdoptionPreview): LeaseholdError =>
   new LeaseholdError(
     'bad_request',
     'confirmation is required: two coordinators with the same identity can delete each other’s resources. Make sure that no coordinator uses the other database, ' +
       'then confirm with --original-is-stopped ("original": "stopped" in the API). To keep using the other database, fork this one instead' +
       (effects === null ? '' : `. ${effects}`),
+    { preview },
   )
 
 /**
@@ -129,9 +134,10 @@ export const adoptInstallation = async (
     await holdMachines(tx, machines)
     const { wiped, held: heldBoxes } = await adoptFleets(tx, stops)
     const deleted = await deletedByAdoption(tx, tx.now, machines, heldBoxes)
-    const text = adoptionText({ ...accounts, deleted, held: machines.held, heldBoxes })
+    const all = { ...accounts, deleted, held: machines.held, heldBoxes }
+    const text = adoptionSentences(all).join(' ') || null
     // The preview is the adoption itself, which this error rolls back.
-    if (input.original !== 'stopped') throw unconfirmed(text)
+    if (input.original !== 'stopped') throw unconfirmed(text, { effects: adoptionSentences({ ...all, newer: [] }), newer: all.newer })
     const epoch = Math.max(row.epoch, ...accounts.epochs, ...stops.map((stop) => stop.epoch ?? 0)) + 1
     // The marker file may come from a newer state of the database, so move past it.
     const mark = Math.max(row.mark, marker?.mark ?? 0) + 1

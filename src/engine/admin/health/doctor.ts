@@ -26,6 +26,7 @@ import { readLimitGaps } from '../access/limit-gaps.ts'
 import { visibleFreezes } from '../blocks/freezes.ts'
 import { visibleStops } from '../blocks/installation.ts'
 import { findingsForReview } from './review-queue.ts'
+import { failingBackends } from './failing-backends.ts'
 
 const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
 const deadlineMs = 20_000
@@ -220,6 +221,14 @@ const checkSweeps = async (session: Session, context: EngineContext, actor: Acto
       return ok(`${one.provider}: sweep mode`, `${one.mode} (${one.origin})${one.mode === 'off' ? '' : `, every ${every}`}: ${effect}`)
     })
 
+const checkHealth = async (session: Session, context: EngineContext, actor: Actor, now: number): Promise<DoctorCheck[]> =>
+  (await failingBackends(session, context, actor.project, now)).map(({ project, backend, work, since, error }) => ({
+    name: 'backend health',
+    level: 'error',
+    message: `backend ${project}/${backend}: ${work} have been failing since ${since}: ${error}`,
+    remedy: `fix the cause; the next ${work === 'creates' ? 'create that succeeds' : 'complete listing, as by "leasehold sweep",'} clears this`,
+  }))
+
 const checkCircuits = async (session: Session, actor: Actor, now: number): Promise<DoctorCheck[]> =>
   (await visibleCircuits(session, actor, now)).map((one) => ({
     name: `${one.provider}: listings`,
@@ -295,6 +304,7 @@ export const runDoctor = async (
     return {
       backends: await listBackends(session, actor.project),
       checks: [
+        ...(await checkHealth(session, context, actor, now)),
         await checkClocks(session, now, context.replicaId),
         ...(await checkReplicas(session, now, actor.project)),
         ...(await checkSweeps(session, context, actor)),

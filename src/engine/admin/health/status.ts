@@ -79,7 +79,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       notCounted: await readNotCounted(session, context, actor),
       untracked: await countUntracked(session, project),
       circuits: await visibleCircuits(session, actor, now),
-      failingBackends: await failingBackends(session, context, project),
+      failingBackends: await failingBackends(session, context, project, now),
       budgets: await visibleBudgets(session, context, actor, now),
       waiting: await countWaiting(session, project),
       sweeps: await sweepModes(session, context, actor),
