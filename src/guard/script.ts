@@ -45,15 +45,18 @@ lh_read() {
   done
   return 1
 }
-# Succeeds only if the table says delete. Each status stands if the check below it fails.
 lh_due() {
-  lh_answer labels_unreadable
-  lh_status="unarmed $lh_why"
   # Once the whole folder is gone nobody can move the labels, so those last read are final.
   if [ -d "$lh_folder" ]; then
     lh_whole=''
     [ -f "$lh_folder/${guardFiles.labels}" ] && [ ! -h "$lh_folder/${guardFiles.labels}" ] && lh_read < "$lh_folder/${guardFiles.labels}" && lh_whole=1
   fi
+  lh_judge
+}
+# Succeeds only if the table says to delete a box with the labels last read. Each status stands if the check below it fails.
+lh_judge() {
+  lh_answer labels_unreadable
+  lh_status="unarmed $lh_why"
   [ -n "$lh_whole" ] || return 1
   lh_status='unarmed its labels lack leasehold=true'
   case $lh_ours in

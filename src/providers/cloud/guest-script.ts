@@ -22,6 +22,8 @@ const linux: GuestSystem = { readUptime: 'read -r up _ < /proc/uptime', timeout:
 
 /**
  * `age_of VALUE` sets `age` to the seconds of uptime since VALUE was first seen, summed over reboots. The wall clock is never read.
+ * No decision needs a write to the disk, which may be full. The count is in memory, and in systemd's runtime folder for the next process.
+ * `save FILE TEXT` replaces a whole file or nothing, so a count that could not be saved is too low after a reboot, and never too high.
  * `look` fails unless all tags were read and they are this machine's own.
  */
 const common = ({ readUptime, timeout }: GuestSystem): string => `
@@ -29,11 +31,15 @@ set -f
 LC_ALL=C
 state=\${STATE_DIRECTORY:?} bin=\${0%/*} poll=\${LEASEHOLD_POLL_SECONDS:-15}
 seen='' age=0 counted='' since='' boot='' said='' votes=0
-[ ! -f "$state/age" ] || read -r seen age since < "$state/age"
+runtime=\${RUNTIME_DIRECTORY:-$state}
+for file in "$state/age" "$runtime/age"; do [ ! -f "$file" ] || read -r seen age since < "$file"; done
 case $age in '' | *[!0-9]*) age=0 ;; esac
 say() {
   [ "$1" = "$said" ] || printf 'leasehold: %s\\n' "$1"
   said=$1
+}
+save() {
+  { printf '%s\\n' "$2" > "$1.new" && mv -f "$1.new" "$1"; } 2> /dev/null
 }
 tag() {
   printf '%s\\n' "$tags" | sed -n "s/^$1=//p"
@@ -43,7 +49,8 @@ age_of() {
   up=\${up%.*}
   if [ "$1" = "$seen" ]; then age=$((age + up - \${counted:-$up})); else seen=$1 age=0; fi
   counted=$up
-  printf '%s %s %s\\n' "$seen" "$age" "$boot/$up" > "$state/age"
+  save "$state/age" "$seen $age $boot/$up"
+  [ "$runtime" = "$state" ] || save "$runtime/age" "$seen $age $boot/$up"
 }
 look() {
   why='unarmed: the tags cannot be read'
@@ -79,8 +86,8 @@ due() {
 }`
 
 /**
- * Gives the guard the tags as its labels file, so that every kind of box decides by the same code. An explicit keep label that the create
- * did not ask for counts as `keep=true`.
+ * Gives the guard the tags as the text of a labels file, so that every kind of box decides by the same code. Only `backend test` reads the
+ * saved copy. An explicit keep label that the create did not ask for counts as `keep=true`.
  */
 const guarded = (guard: string, provider: string): string => `${guard}${labelled}
 due() {
@@ -89,16 +96,20 @@ due() {
   case $clock in '' | 0* | *[!0-9]* | ?????????????*) return 1 ;; esac
   age_of "$clock"
   read -r boot < /proc/sys/kernel/random/boot_id
-  {
+  labels=$(
     printf 'clock %s %s\\n' "$boot" $((clock + age - up - 1))
     printf '%s\\n' "$tags" | grep -E '^(leasehold|provider|keep|state|expires_at)='
     ! labelled || echo keep=true
     echo end
-  } > "$state/${guardFiles.labels}"
-  lh_folder=$state lh_here=${provider}
-  lh_due && why=$lh_why && return
-  why=$lh_status
-  return 1
+  )
+  save "$state/${guardFiles.labels}" "$labels"
+  why=$(printf '%s\\n' "$labels" | {
+    lh_here=${provider}
+    lh_read && lh_whole=1
+    lh_judge && printf %s "$lh_why" && exit
+    printf %s "$lh_status"
+    exit 1
+  })
 }`
 
 /** Polls every second until the first key arrives, because its holder is waiting. */

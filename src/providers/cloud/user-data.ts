@@ -27,11 +27,14 @@ export const workFolder = (user: string): string => (user === 'root' ? '/root/wo
 
 export const loginNamePattern = /^[a-z_][a-z0-9_-]{0,31}$/
 
+/** The runtime folder is in memory, and must outlast each run of the guard. */
+const folders = 'StateDirectory=leasehold\nRuntimeDirectory=leasehold\nRuntimeDirectoryPreserve=yes'
+
 const service = `[Unit]
 Description=Ends this machine when its Leasehold lease is over
 [Service]
 ExecStart=/bin/sh ${scriptFolder}/guest
-StateDirectory=leasehold
+${folders}
 Restart=always
 RestartSec=5
 OOMScoreAdjust=-900
@@ -46,7 +49,7 @@ After=network-online.target
 [Service]
 Type=oneshot
 ExecStart=/bin/sh ${scriptFolder}/guest
-StateDirectory=leasehold
+${folders}
 TimeoutStartSec=240
 OOMScoreAdjust=-900
 `

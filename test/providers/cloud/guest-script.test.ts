@@ -1,19 +1,24 @@
 /** The guest's service in a plain shell. Its tags are a file, and its self-delete action creates another. */
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { guardScript } from '../../../src/guard/script.ts'
-import { guestScript } from '../../../src/providers/cloud/guest-script.ts'
+import { guestScript, timedGuardScript } from '../../../src/providers/cloud/guest-script.ts'
 import { backstopTags, guardTags, machineTags, supersededTags } from '../../../src/providers/cloud/guest-tags.ts'
 import { until } from '../../support/until.ts'
 
 const direct = { guard: guardScript, provider: 'aws' }
 
+/** The guard's writes fail as on a full disk. */
+const fill = (folder) => {
+  for (const name of ['age.new', 'labels.new', 'labels']) symlinkSync('/dev/full', join(folder, name))
+}
+
 /** @param age `[value, seconds]`: how long the machine has seen that backstop or clock value before this boot */
-const start = (tags, { age, role = null, readTags = 'cat tags' } = {}) => {
+const start = (tags, { age, role = null, readTags = 'cat tags', disk = 'writable' } = {}) => {
   const folder = mkdtempSync(join(tmpdir(), 'lh-guest-script-'))
   const put = (name, text) => writeFileSync(join(folder, name), text)
   const setTags = (next) => {
@@ -32,6 +37,7 @@ const start = (tags, { age, role = null, readTags = 'cat tags' } = {}) => {
   put('read-id', 'echo i-1')
   put('self-delete', 'touch deleted')
   if (age) put('age', `${age.join(' ')}\n`)
+  if (disk === 'full') fill(folder)
   const env = { PATH: process.env.PATH, STATE_DIRECTORY: folder, LEASEHOLD_POLL_SECONDS: '0' }
   const child = spawn('sh', [join(folder, 'guest')], { cwd: folder, env, stdio: 'pipe' })
   let log = ''
@@ -127,6 +133,32 @@ describe('the guard of a direct cloud machine', () => {
     ['expired, of another provider', { provider: 'docker' }, 700, false],
   ])('%s', async (_name, change, seconds, ends) => {
     expect(await start(guardTags({ ...labels, ...change }, now * 1000), { role: direct, age: [now, seconds] }).ends()).toBe(ends)
+  })
+
+  it.each([
+    [700, true],
+    [400, false],
+  ])('on a full disk, after %i of 600 s, ends the machine: %s', async (seconds, ends) => {
+    expect(await start(guardTags(labels, now * 1000), { role: direct, age: [now, seconds], disk: 'full' }).ends()).toBe(ends)
+  })
+
+  it('that a timer runs on a full disk counts from one run to the next, and keeps the saved count whole', () => {
+    const folder = mkdtempSync(join(tmpdir(), 'lh-guest-script-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const tags = Object.entries(guardTags(labels, now * 1000)).map((tag) => `echo ${tag.join('=')}`)
+    const guest = timedGuardScript(guardScript, 'aws').replaceAll('/proc/uptime', 'uptime')
+    const files = { guest, 'read-tags': tags.join('\n'), 'self-delete': 'touch deleted', report: '', age: '7 9000\n' }
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text)
+    fill(folder)
+    mkdirSync(join(folder, 'run'))
+    const endsAt = (uptime) => {
+      writeFileSync(join(folder, 'uptime'), `${uptime}.00 0\n`)
+      const env = { PATH: process.env.PATH, STATE_DIRECTORY: folder, RUNTIME_DIRECTORY: join(folder, 'run') }
+      spawnSync('sh', [join(folder, 'guest')], { cwd: folder, env })
+      return existsSync(join(folder, 'deleted'))
+    }
+    expect([100, 600, 800].map(endsAt)).toEqual([false, false, true])
+    expect(readFileSync(join(folder, 'age'), 'utf8')).toBe('7 9000\n')
   })
 
   it('does nothing when the tags cannot be read', async () => {
