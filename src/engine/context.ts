@@ -26,6 +26,8 @@ export const silentLog: Log = { debug() {}, info() {}, warn() {}, error() {} }
 export interface EngineContext {
   /** Set in direct mode, where boxes have a guard instead of a backstop. */
   direct?: true
+  /** Only in direct mode: how long after a lease's expiry its guard ends the box, in ms. */
+  guardGraceMs?: (leaseId: string) => number
   store: Store
   /** Wrapped so that every call counts against its account's budget. */
   providers: ReadonlyMap<string, UntimedProvider>

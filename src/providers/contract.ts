@@ -29,6 +29,7 @@ import type {
 } from './contract/create.ts'
 import type { FindOutcome, InspectOutcome, InspectRequest, ListingItem, ReadOutcome, ScopeOutcome } from './contract/read.ts'
 import type { CallContext, Config, ResourceIdentity, FoundResource } from './contract/resource.ts'
+import type { TotalQuota } from '../model/provision/refusals.ts'
 
 export type * from './contract/change.ts'
 export type * from './contract/create.ts'
@@ -101,6 +102,7 @@ export interface Provider extends Timing {
   readonly powerNeedsRead?: true
   /** All types of a region share one spot quota, so `spotFallback` skips the others after a quota refusal. */
   readonly hasOneSpotQuota?: true
+  readonly totalQuota?: TotalQuota
   /** The provider calls `context.charge` before each request. Otherwise each method call counts as one request. */
   readonly countsRequests?: true
   /**
@@ -131,7 +133,7 @@ export interface Provider extends Timing {
    */
   scope(config: Config, context: CallContext & { isNewBackend?: true; isFresh?: true }): Promise<ScopeOutcome>
   /** Checks the configuration and permissions without side effects. `scope` is that of an existing backend. */
-  doctor(config: Config, context: CallContext & { scope?: string }): Promise<DoctorCheck[]>
+  doctor(config: Config, context: CallContext & { scope?: string; isDirect?: boolean }): Promise<DoctorCheck[]>
   /** The least permissions that this backend needs, in the service's own format: `report` for listing only, and `full`. No request is made. */
   policy?(config: Config): AccessPolicy[]
 

@@ -173,3 +173,19 @@ export const failLiveLeases = async (tx: Tx, ids: readonly string[], { code, err
     .executeTakeFirst()
   return Number(result.numUpdatedRows)
 }
+
+/** The slugs of the owner's other leases that still have a box on the same backend. */
+export const occupyingSlugs = async ({ db }: Session, { id, project, owner, backend }: LeaseRow): Promise<string[]> => {
+  const rows = await db
+    .selectFrom('instances')
+    .innerJoin('leases', 'leases.id', 'instances.lease_id')
+    .select('leases.slug')
+    .where('instances.state', '=', 'busy')
+    .where('leases.project', '=', project)
+    .where('leases.owner', '=', owner)
+    .where('leases.backend', '=', backend)
+    .where('leases.id', '!=', id)
+    .orderBy('leases.created_at')
+    .execute()
+  return rows.map(({ slug }) => slug)
+}

@@ -154,6 +154,7 @@ withAws('aws', () => {
       await awsCli(aws.proxy, 'ec2', 'terminate-instances', '--instance-ids', aws.instance().id)
       await ok('cleanup')
       await nothingIsLeft()
+      expect((await ok('receipt', id)).out).toMatch(/it (had )?expired when/)
     })
   })
 })

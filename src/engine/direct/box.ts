@@ -1,7 +1,7 @@
 /** The provider calls that direct mode makes on a box: reading it, and updating its labels. */
 import { errorText, redact } from '../../lib/redact.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
-import { absenceCountsFrom, notVisibleYetText } from '../../model/provision/absence.ts'
+import { absenceCountsFrom, notVisibleYetText, unprovedUntil } from '../../model/provision/absence.ts'
 import { otherAccount } from '../../model/account.ts'
 import { expiresAt } from '../../model/lease/clocks.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
@@ -22,6 +22,8 @@ import type { DirectRuntime } from './runtime.ts'
 import type { LeaseRecord } from './record.ts'
 import { creatorOf, withSignature } from '../keeping/ownership.ts'
 import { consistencyWindowEnd } from '../backends/consistency-window.ts'
+import { absenceCause, unknownCause } from '../../model/removal/missing-member.ts'
+import { directExpiry } from '../keeping/deadline.ts'
 
 const present = async (
   { context }: DirectRuntime,
@@ -66,7 +68,7 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord, isForHolder:
   if (unreached !== null) return unreached
   if (identity === null) return lookUp(runtime, record, provider)
   const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
-  const until = await consistencyWindowEnd(runtime.context.store, from)
+  const windowEnd = await consistencyWindowEnd(runtime.context.store, from)
   const read = await callProvider(provider, `reading ${identity.nativeId}`, { ifThrottled: 'throw' }, (call) =>
     provider.read(identity, config, { ...call, skipsDependents: true, readsRemains: true, isForHolder }),
   )
@@ -74,7 +76,12 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord, isForHolder:
   if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }
   if (read.kind === 'unknown')
     return (provider.isEngine && (await outOfReach(runtime, record))) || { kind: 'unreadable', why: redact(read.error) }
-  return until !== null ? { kind: 'absence_unproved', why: notVisibleYetText(until) } : { kind: 'absent', proof: read.proof }
+  const until = unprovedUntil(read, windowEnd)
+  if (until !== null) return { kind: 'absence_unproved', why: notVisibleYetText(until) }
+  const expiry = directExpiry(runtime.context, provider, record)
+  const direct = { expiry, endedAt: read.terminated?.at, foundAt: await runtime.context.store.now() }
+  const cause = absenceCause({ providerReason: read.terminated?.reason ?? null, unanswered: false, ttlFiredAt: null, direct })
+  return { kind: 'absent', proof: read.proof, ...(cause === unknownCause ? {} : { cause: redact(cause) }) }
 }
 
 /**

@@ -76,7 +76,7 @@ const outlookOf = async (
   // Only the records say how to end a removal that a sign or a review has blocked.
   const { next } =
     record.removals.length > 0 && blocks.some(({ kind }) => kind === 'sign' || kind === 'review' || kind === 'account') ? recorded : outlook
-  const end = machine ?? (read.kind === 'absent' ? ({ state: 'gone', reason: null } as const) : undefined)
+  const end = read.kind === 'absent' ? ({ state: 'gone', reason: machine?.reason ?? read.cause ?? null } as const) : machine
   return withNotes({ ...outlook, blocks, stays, next, headline, machine: end, remaining }, ...unread)
 }
 

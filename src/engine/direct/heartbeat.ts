@@ -23,6 +23,7 @@ import { finish, orderExpiry } from './end.ts'
 import { deletionBlock, loadRecord, requireClaim, type LeaseRecord } from './record.ts'
 import { deleteLeftovers } from './run-steps.ts'
 import { viewDirect } from './view.ts'
+import { withCause } from '../../model/removal/steps.ts'
 
 export interface DirectHeartbeat extends Touch {
   expectedProvider?: string
@@ -108,7 +109,7 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     const use = input.intent === undefined ? null : claimUse(claim, runtime.repoRoot, input.intent)
     if (use?.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(leaseID, use.owner))
     const observed = await readBox(runtime, record, 'holder')
-    if (observed.kind === 'absent') throw boxEnded(leaseID, 'its box no longer exists')
+    if (observed.kind === 'absent') throw boxEnded(leaseID, withCause('its box no longer exists', observed.cause ?? null))
     if (observed.kind !== 'present' || observed.labels === null)
       throw labelsNotUpdated(leaseID, 'why' in observed ? observed.why : 'the labels cannot be read')
     const time = await timeOf(runtime)

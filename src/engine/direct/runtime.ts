@@ -28,6 +28,7 @@ import { removePipeline } from '../remove/index.ts'
 import { releaseDeadReplicas, register, type Self } from '../background/replica.ts'
 import { sealAll } from '../background/seal.ts'
 import { createLocationCheck } from '../installation/location-check.ts'
+import { graceMsOf } from '../../model/direct/table.ts'
 
 export interface RuntimeOptions {
   claims: ClaimStore
@@ -73,7 +74,15 @@ const asDirect =
   }
 
 /** @param engine must never be started: its pipelines would work on leases without locking their claims */
-export const openRuntime = async ({ context, self }: Engine, { claims, user, repoRoot, guard }: RuntimeOptions): Promise<DirectRuntime> => {
+export const openRuntime = async (
+  { context: base, self }: Engine,
+  { claims, user, repoRoot, guard }: RuntimeOptions,
+): Promise<DirectRuntime> => {
+  const guardGraceMs = (leaseId: string): number => {
+    const read = claims.read(leaseId)
+    return graceMsOf(read.kind === 'claim' ? (notesOf(read.claim).boxState ?? '') : 'running')
+  }
+  const context = { ...base, guardGraceMs }
   const { store, installation, log } = context
   await store.write(async (tx) => {
     await ensureDefaults(tx)

@@ -1,7 +1,7 @@
 /** Reads a fleet box and verifies its identity, tags and signature, as a removal does before its delete call. */
 import { admit } from '../budget/admit.ts'
 import { errorText } from '../../lib/redact.ts'
-import { absenceCountsFrom, notVisibleYetText } from '../../model/provision/absence.ts'
+import { absenceCountsFrom, notVisibleYetText, unprovedUntil } from '../../model/provision/absence.ts'
 import { whyNotReusable } from '../../model/keeping/reuse.ts'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { preflight } from '../../model/removal/ownership.ts'
@@ -56,7 +56,7 @@ export const verifyBox = async (
   signal: AbortSignal,
 ): Promise<BoxCheck> => {
   await admit({ budgets }, provider, resource, 'read')
-  const until = await consistencyWindowEnd(
+  const windowEnd = await consistencyWindowEnd(
     store,
     absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds),
   )
@@ -65,8 +65,10 @@ export const verifyBox = async (
       provider.read(resource, config, { ...call, skipsDependents }),
     )
     switch (seen.kind) {
-      case 'absent':
+      case 'absent': {
+        const until = unprovedUntil(seen, windowEnd)
         return until === null ? { kind: 'ended', why: 'it no longer exists' } : { kind: 'unknown', error: notVisibleYetText(until) }
+      }
       case 'unknown':
         return seen
       case 'replaced':

@@ -11,6 +11,9 @@ import { readObstacles } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
 import { leaseFacts } from '../facts.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
+import { isKeptOnRecord } from '../../model/direct/expiry.ts'
+import type { Expiry } from '../../model/removal/missing-member.ts'
+import type { EngineContext } from '../context.ts'
 
 interface Records {
   attempt: AttemptRow | undefined
@@ -61,4 +64,20 @@ export const isOnHold = async (
 ): Promise<boolean> => {
   const { holds, frozenScopes } = await readObstacles(session, now)
   return isHeldOrFrozen(holdTargetOf(lease, attempt), holds, frozenScopes)
+}
+
+/** Null for a brokered lease, and for a box that is kept. */
+export const directExpiry = (
+  { guardGraceMs }: EngineContext,
+  provider: Provider,
+  { lease, attempt }: { lease: LeaseRow; attempt: AttemptRow },
+): Expiry | null => {
+  const facts = leaseFacts(lease)
+  if (!guardGraceMs || isKeptOnRecord(facts) || attempt.kept_since !== null) return null
+  const at = lease.expires_at
+  return {
+    at,
+    clock: at < hardEnd(facts) ? 'idle timeout' : 'TTL',
+    guardDueAt: provider.backstop === 'none' ? null : at + guardGraceMs(lease.id),
+  }
 }

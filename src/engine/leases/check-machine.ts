@@ -16,6 +16,7 @@ import { withTiming } from '../backends/timing.ts'
 import { callProvider, unknownOutcome } from '../backends/call.ts'
 import { readLeftovers } from './leftovers.ts'
 import { applyEnded, applyLost } from './lost.ts'
+import { directExpiry } from '../keeping/deadline.ts'
 
 const concurrentReads = 8
 
@@ -85,7 +86,7 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
     if (decision === 'lost') {
       await applyLost(
         tx,
-        { lease, instance, attempt, reason, endedAt },
+        { lease, instance, attempt, reason, endedAt, expiry: directExpiry(context, provider, { lease, attempt }) },
         leftovers && { left: leftovers, mode: context.sweepSettings(provider.name).mode.value },
       )
       return true

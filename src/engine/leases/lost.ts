@@ -1,6 +1,6 @@
 /** Records that a machine is gone or has ended although Leasehold did not delete it, and fails its lease. */
 import { resourceKey } from '../../model/removal/identity.ts'
-import { absenceCause } from '../../model/removal/missing-member.ts'
+import { absenceCause, expiryCause, type Expiry } from '../../model/removal/missing-member.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import type { MissingEvidence } from '../../model/findings/evidence.ts'
 import { updateAttempt, type AttemptRow } from '../../store/attempts.ts'
@@ -23,6 +23,7 @@ export interface Lost {
   reason: string | null
   /** The provider's time of the termination, in ms. */
   endedAt?: number | undefined
+  expiry?: Expiry | null
 }
 
 /** What the machine left behind, where no removal is ordered for it. */
@@ -80,17 +81,20 @@ export const applyEnded = async (tx: Tx, ended: Lost): Promise<void> => {
 }
 
 /**
- * The caller holds the locks of the lease and the instance.
+ * A direct machine that has expired needs no review. The caller holds the locks of the lease and the instance.
  * @param forSweeps null orders a removal of the leftovers, as for any ended lease; its finding resolves when they are gone. A retained box
  * always gets that removal, which waits until the retention ends
  */
 export const applyLost = async (tx: Tx, lost: Lost, forSweeps: LeftoversForSweeps | null): Promise<void> => {
   const { lease, instance, attempt, reason } = lost
   const toSweeps = lease?.release_deletes === 0 ? null : forSweeps
-  const cause = absenceCause({ providerReason: reason, unanswered: false, ttlFiredAt: null })
-  const message = `${attempt.kind} ${attempt.native_id} is gone, and Leasehold did not delete it: ${cause}`
+  const direct = { expiry: lost.expiry ?? null, endedAt: lost.endedAt, foundAt: tx.now }
+  const cause = absenceCause({ providerReason: reason, unanswered: false, ttlFiredAt: null, direct })
+  const hasExpired = reason === null && expiryCause(direct) !== null
+  const message = `${attempt.kind} ${attempt.native_id} is gone${hasExpired ? '' : ', and Leasehold did not delete it'}: ${cause}`
   await failAsMissing(tx, lost, message)
   await endMachine(tx, attempt, lost.endedAt ?? tx.now)
+  if (hasExpired && toSweeps === null) return openRemovals(tx, [{ instance, lease, attempt, cause: 'expired' }])
   if (toSweeps === null) await openRemovals(tx, [{ instance, lease, attempt, cause: 'vanished', vanished: { reason } }])
   else {
     await terminateInstances(tx, [instance])

@@ -5,7 +5,7 @@ import { isLaunchedWith } from '../../model/keeping/launch.ts'
 import { nextPlacement } from '../../model/provision/machine.ts'
 import { classifySetup, readSetup, setupFolder } from '../../model/provision/setup.ts'
 import type { CallContext, FoundResource, OperationOutcome, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
-import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import { placementOf, identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline/index.ts'
@@ -15,7 +15,7 @@ import { callProvider, noOutcome, inspectRequestOf } from '../backends/call.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
-import { placementsOf, rejectedPlacements, withRejection } from './placement.ts'
+import { placementsOf, refusedText, rejectedPlacements, withRejection } from './placement.ts'
 import { showReason } from './reason.ts'
 import { recordRefusal } from './health.ts'
 
@@ -108,10 +108,11 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
       const isRefused = retry === 'never' && code !== 'boot_failed'
       if (isRefused) await recordRefusal(tx, current, provider, { code, error })
       if (rejection === null) return replaceBox(tx, current, retry !== 'never', code, error)
-      const rejected = withRejection(current, attempt, rejection)
+      const rejected = withRejection(current, attempt, { rejection, error })
       const next = nextPlacement(await placementsOf(tx, provider, rejected, attempt), rejectedPlacements(rejected), [])
-      if (next === undefined) await recordRefusal(tx, current, provider, { code, error })
-      return replaceBox(tx, rejected, next !== undefined, rejection, error)
+      if (next !== undefined) return replaceBox(tx, rejected, true, rejection, error)
+      await recordRefusal(tx, current, provider, { code, error })
+      return replaceBox(tx, rejected, false, rejection, await refusedText(tx, current, { ...placementOf(attempt), code, error }))
     }
     if (waiting !== null) {
       const reason = waiting.why ? redact(`${identity.kind} ${identity.nativeId} is not ready: ${waiting.why}`) : null

@@ -28,7 +28,7 @@ import { openRemovals } from '../remove/open.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, failCreate, insertNextAttempt } from './end.ts'
-import { placementsOf, rejectedPlacements, withRejection } from './placement.ts'
+import { placementsOf, refusedText, rejectedPlacements, withRejection } from './placement.ts'
 import { awaitsSetup, lifetimeMs, reload, type ProvisionWork } from './load.ts'
 import { showReason } from './reason.ts'
 import { event, instanceTarget, resolveAbout } from '../record.ts'
@@ -154,7 +154,9 @@ export const applyCreated = async (tx: Tx, lock: RowLock, work: ProvisionWork, c
 /** The refused call created nothing, so the same attempt is called again, and no placement is used up. */
 const awaitAddress = async (tx: Tx, work: ProvisionWork, attempt: AttemptRow, error: string): Promise<void> => {
   await updateAttempt(tx, attempt.id, { called_at: null, called_by: null, error })
-  await showReason(tx, work, `waiting for a public address in ${attempt.location}, while those of refused machines are deleted`)
+  const [first] = rejectedPlacements(work)
+  const cause = first ? `; the first refusal: ${first.error}` : ''
+  await showReason(tx, work, `waiting for a public address in ${attempt.location}, while those of refused machines are deleted${cause}`)
   await tx.db
     .updateTable('instances')
     .set(unlocked(tx.now + addressRetryMs))
@@ -185,12 +187,11 @@ export const applyRejected = async (
   if (!fresh) return
   if (members.length > 0) await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt, cause: 'leftover', members }])
   const rejected = [...rejectedPlacements(fresh), placementOf(attempt)]
-  const updated = withRejection(fresh, attempt, rejection)
+  const updated = withRejection(fresh, attempt, { rejection, error })
   const next = rejection === null ? undefined : nextPlacement(await placementsOf(tx, provider, updated, attempt), rejected, [])
   if (next === undefined || fresh.wanted.kind !== 'wanted') {
-    const tried = rejected.length > 1 ? ` (tried ${rejected.map(placementText).join('; ')})` : ''
     if (next === undefined) await recordRefusal(tx, fresh, provider, { code: outcome.code, error })
-    return failCreate(tx, lock, work, outcome.code, error + tried)
+    return failCreate(tx, lock, work, outcome.code, await refusedText(tx, fresh, { ...placementOf(attempt), code: outcome.code, error }))
   }
   const payload = { number: attempt.number, error: `${placementText(placementOf(attempt))}: ${error}` }
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.failed', payload)])

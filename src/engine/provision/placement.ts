@@ -8,6 +8,8 @@ import { listHostRecords } from '../../store/hosts.ts'
 import { machineOf } from '../../store/instances.ts'
 import type { Session } from '../../store/store.ts'
 import type { ProvisionWork } from './load.ts'
+import { refusalsText, withinTotalQuota, type Refusal } from '../../model/provision/refusals.ts'
+import { occupyingSlugs } from '../../store/leases.ts'
 
 export const needsHost = (provider: Provider, { instance, config }: ProvisionWork): boolean =>
   instance.host_zone === null && provider.hosts?.isNeeded(machineOf(instance), config) === true
@@ -25,16 +27,21 @@ export const placementsOf = async (
   const identities = freeHosts(hosts, instance.backend).flatMap((host) => identityOf(host.attempt) ?? [])
   const offered = provider.placements?.(machine, config, identities) ?? [placementOf(attempt)]
   const rules = { hasFallback: config['spotFallback'] === true, hasOneSpotQuota: provider.hasOneSpotQuota === true }
-  return withSpotRules(offered, rejectedPlacements(work), rules)
+  const rejected = rejectedPlacements(work)
+  return withinTotalQuota(withSpotRules(offered, rejected, rules), rejected, provider.totalQuota)
 }
 
-export const rejectedPlacements = ({ attempts }: ProvisionWork): RejectedPlacement[] =>
-  attempts.flatMap((one) => (one.rejection === null ? [] : [{ ...placementOf(one), code: one.rejection }]))
+export const rejectedPlacements = ({ attempts }: ProvisionWork): (RejectedPlacement & Refusal)[] =>
+  attempts.flatMap((one) => (one.rejection === null ? [] : [{ ...placementOf(one), code: one.rejection, error: one.error ?? '' }]))
 
 /** The work as it is once this attempt's rejection is stored. */
-export const withRejection = <Work extends ProvisionWork>(work: Work, { id }: AttemptRow, rejection: string | null): Work => ({
+export const withRejection = <Work extends ProvisionWork>(
+  work: Work,
+  { id }: AttemptRow,
+  refusal: Pick<AttemptRow, 'rejection' | 'error'>,
+): Work => ({
   ...work,
-  attempts: work.attempts.map((one) => (one.id === id ? { ...one, rejection } : one)),
+  attempts: work.attempts.map((one) => (one.id === id ? { ...one, ...refusal } : one)),
 })
 
 /** An attempt keeps the placement of its first call. Undefined if there is none left to try. */
@@ -49,4 +56,18 @@ export const choosePlacement = async (
   const placements = await placementsOf(session, provider, work, attempt)
   const lacking = placements.length > 1 ? await rejectedSince(session, attempt.scope, now - capacityMemoryMs) : []
   return nextPlacement(placements, rejectedPlacements(work), lacking)
+}
+
+const mostNamed = 10
+
+/**
+ * The error of a create that is refused for good. After a quota's refusal it names the owner's other leases, which count against it.
+ * @param work without the last refusal
+ */
+export const refusedText = async (session: Session, work: ProvisionWork, last: Refusal & { code: string }): Promise<string> => {
+  const refusals = [...rejectedPlacements(work), last]
+  const slugs = work.lease && refusals.some(({ code }) => code === 'quota') ? await occupyingSlugs(session, work.lease) : []
+  const more = slugs.length > mostNamed ? ` and ${slugs.length - mostNamed} more` : ''
+  const own = slugs.length === 0 ? '' : `. Your other leases on this backend: ${slugs.slice(0, mostNamed).join(', ')}${more}`
+  return refusalsText(refusals) + own
 }

@@ -19,6 +19,7 @@ import { findByRef, inspectGroup, operationError, readMember } from './calls.ts'
 import { recordMachineState } from './charge.ts'
 import { type Pass, providerOfPass } from './pass.ts'
 import { visibilityOf } from '../../store/attempts.ts'
+import { directExpiry } from '../keeping/deadline.ts'
 
 const readAccount = (pass: Pass, provider: Provider, as: Parameters<Reach>[3]): Promise<Unreached | null> => {
   const { removal, config, backendMissing } = pass
@@ -54,13 +55,13 @@ const stateOf = async (pass: Pass, provider: Provider, member: Member): Promise<
 }
 
 /** A retained box has its backstop postponed, and a direct box has a guard instead. */
-const backstopFiredAt = async ({ context, removal, attempt, facts }: Pass, provider: Provider): Promise<number | null> => {
+const readDeadlines = async ({ context, removal, attempt, facts }: Pass, provider: Provider): Promise<Reads> => {
   const { lease_id: id } = removal
-  if (id === null || removal.cause === 'vanished' || facts.removal.evidence?.direct !== undefined) return null
-  const lease = await context.store.read((session) => leaseById(session, id))
-  if (!lease || lease.retained_at !== null) return null
+  const lease = id === null ? undefined : await context.store.read((session) => leaseById(session, id))
+  if (!lease || lease.retained_at !== null) return { backstopFiredAt: null }
+  if (context.direct) return { backstopFiredAt: null, expiry: directExpiry(context, provider, { lease, attempt }) }
   const at = attempt.backstop_at ?? hardEnd(leaseFacts(lease)) + backstopSeconds(provider) * 1000
-  return at <= facts.now ? at : null
+  return { backstopFiredAt: removal.cause !== 'vanished' && at <= facts.now ? at : null }
 }
 
 /** A provider that counts its requests is admitted just before its delete call, because most passes over a group send none. */
@@ -104,7 +105,8 @@ export const performRead = async (pass: Pass, step: ReadStep): Promise<Reads> =>
     case 'calls':
       return { calls: await context.store.read((session) => calledMembers(session, removal.id)) }
     case 'backstopFiredAt':
-      return { backstopFiredAt: await backstopFiredAt(pass, provider) }
+    case 'expiry':
+      return readDeadlines(pass, provider)
     case 'goneEarlier': {
       const rows = await context.store.read((session) => removalsOfAttempt(session, removal.attempt_id))
       const earlier = rows.filter((row) => row.id !== removal.id)

@@ -14,6 +14,7 @@ import { waitKey } from './labels.ts'
 import { decideDirect, directReasons, graceMsOf } from './table.ts'
 import type { GuardState } from './guard-files.ts'
 import { isNearExpiry, keepsOrphanExplicitly } from '../reports/disposition.ts'
+import { withCause } from '../removal/steps.ts'
 
 /**
  * `forget`: the box is gone, so its claim and anything else created for it are deleted. `report`: nothing is done, and it needs manual
@@ -151,7 +152,8 @@ export const decideUnclaimed = (group: UnclaimedGroup, nowMs: number): CleanupVe
 /** What a fresh read of a lease's box shows. */
 export type BoxRead =
   | { kind: 'present'; labels: Record<string, string> | null; guard: GuardState | null }
-  | { kind: 'absent'; proof: string }
+  /** `cause` is missing if it is unknown. */
+  | { kind: 'absent'; proof: string; cause?: string }
   /** Its machine was gone when it was adopted. */
   | { kind: 'remains' }
   /** Its create recorded no identity, and no box is found by its ref. */
@@ -208,7 +210,7 @@ const unblockedVerdict = (facts: CleanupFacts): CleanupVerdict => {
   if (!isReady(claim)) return verdictOf('create_interrupted')
   if (sight.kind !== 'absent') return verdictOf('absence_unproved', 'why' in sight ? sight.why : undefined)
   // A box counts as gone only with both a not-found by id and a complete listing.
-  return listingGap === null ? verdictOf('gone', sight.proof) : verdictOf('absence_unproved', listingGap)
+  return listingGap === null ? verdictOf('gone', withCause(sight.proof, sight.cause ?? null)) : verdictOf('absence_unproved', listingGap)
 }
 
 export const changesSomething = ({ action }: CleanupVerdict): boolean => action === 'delete' || action === 'forget'

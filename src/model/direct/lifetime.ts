@@ -6,10 +6,13 @@ const marginSeconds = 600
 
 const longestGraceSeconds = Math.max(...directTable.rows.map(({ rule }) => (rule.kind === 'expiry' ? rule.graceSeconds : 0)))
 
+/** How much longer than its TTL the lifetime is. */
+export const lifetimeMarginSeconds = longestGraceSeconds + marginSeconds
+
 /** Longer than any row of the table allows, because no heartbeat extends the TTL. Null for a kept box, which must have no limit. */
 export const directLifetimeSeconds = (labels: Readonly<Record<string, string>>): number | null => {
   const ttlSeconds = Number(labels['ttl_secs'])
-  return ttlSeconds > 0 && decideDirect(labels, 0).reason !== 'keep' ? ttlSeconds + longestGraceSeconds + marginSeconds : null
+  return ttlSeconds > 0 && decideDirect(labels, 0).reason !== 'keep' ? ttlSeconds + lifetimeMarginSeconds : null
 }
 
 /** When the table starts to say `delete` for these labels; null if it never does. */

@@ -134,7 +134,7 @@ export interface Backstop {
 
 export interface MachineEnd {
   state: 'gone' | 'ended'
-  /** The provider's own. */
+  /** The provider's own, or the expiry of a direct box. */
   reason: string | null
 }
 

@@ -15,3 +15,11 @@ export const absenceCountsFrom = ({ deadlineAt, knownAt }: CreateTimes, visibili
 
 export const notVisibleYetText = (countsFrom: number): string =>
   `not found, but a new resource may be invisible until ${new Date(countsFrom).toISOString()}`
+
+/**
+ * Whether a read's absence counts. A resource that the provider reports as terminated cannot be merely invisible.
+ * @param windowEnd the end of the consistency window, if it had not passed before the read
+ * @returns null if it counts, and otherwise the time until which it does not
+ */
+export const unprovedUntil = (absent: { terminated?: object | undefined }, windowEnd: number | null): number | null =>
+  absent.terminated === undefined ? windowEnd : null

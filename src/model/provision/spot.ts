@@ -14,7 +14,7 @@ export interface RejectedPlacement extends Placement {
 /** Only a fallback has this market, so an attempt's placement records that it fell back. Other on-demand placements name no market. */
 const fallbackMarket = 'on-demand'
 
-const isSpot = ({ choice }: Placement): boolean => choice['market'] === 'spot'
+export const isSpot = ({ choice }: Placement): boolean => choice['market'] === 'spot'
 
 export const isSpotFallback = ({ choice }: Placement): boolean => choice['market'] === fallbackMarket
 

@@ -6,7 +6,7 @@ import { labelsHash } from './fresh-protection.ts'
 import { dropStep, presentAmong, signOn, signsOf, stopIfKept } from './kept.ts'
 import type { Baseline } from './record.ts'
 import { identityKey, memberNames, named, uniqueMembers, type Member } from './identity.ts'
-import { cascadeCause, unknownCause } from './missing-member.ts'
+import { cascadeCause, isUnexplained } from './missing-member.ts'
 import { findOwnershipProblems } from './group-ownership.ts'
 import { refusalText } from './member-state.ts'
 import { isUntagged, type Found } from './ownership.ts'
@@ -210,6 +210,6 @@ const binding = (
     ...(absentKinds.length === 0 ? {} : { absentKinds }),
   }
   const vanished = removal.kind === 'leased' && continues ? absent.find(({ identity }) => isMachine(removal, identity)) : undefined
-  const waitingDisks = vanished ? members.filter(({ kind }) => vanished.cause === unknownCause && diskKinds.includes(kind)) : null
+  const waitingDisks = vanished ? members.filter(({ kind }) => isUnexplained(vanished.cause) && diskKinds.includes(kind)) : null
   return { kind: 'record', what: 'binding', members, gone, baseline, absent, waitingDisks }
 }

@@ -1,5 +1,5 @@
 /** What a fresh read of one member means for its removal. */
-import { absenceCountsFrom } from '../provision/absence.ts'
+import { absenceCountsFrom, unprovedUntil } from '../provision/absence.ts'
 import { decideExpiry } from '../direct/expiry.ts'
 import { changedSince } from './fresh-protection.ts'
 import { identityKey, memberNames, type Member } from './identity.ts'
@@ -119,10 +119,11 @@ export const confirmAbsence = (
   absent: Absent,
   checks: AbsenceChecks,
 ): MemberState | 'answered' | { kind: 'read'; machine: Member } => {
-  const { windowEnd, accountError, answered, machine } = checks
+  const { accountError, answered, machine } = checks
   if (accountError !== null) return { kind: 'failed', error: accountError, contradiction: false }
   const cascades = goesWithMachine(removal, member)
-  if (windowEnd === null || absent.terminated !== undefined) return absent
+  const until = unprovedUntil(absent, checks.windowEnd)
+  if (until === null) return absent
   if (removal.machineVanished && (cascades || isMachine(removal, member))) return absent
   if (answered === undefined) return 'answered'
   const bound = withBaseline(removal.members, removal.baseline)
@@ -131,5 +132,5 @@ export const confirmAbsence = (
   for (const id of deleted) for (const next of bound.find((one) => one.nativeId === id)?.takesAlong ?? []) deleted.add(next)
   if (answered.has(identityKey(member)) || deleted.has(member.nativeId)) return absent
   if (cascades && removal.attempt.machine !== null && machine === undefined) return { kind: 'read', machine: removal.attempt.machine }
-  return machine?.kind === 'absent' && machine.terminated !== undefined ? absent : { kind: 'invisible', until: windowEnd }
+  return machine?.kind === 'absent' && machine.terminated !== undefined ? absent : { kind: 'invisible', until }
 }

@@ -5,7 +5,7 @@ import type { SweepMode } from '../settings/sweep.ts'
 import type { Baseline, Refused } from './record.ts'
 import { identityKey, named, resourceKey, type Identity, type Member } from './identity.ts'
 import type { Absent, Contradiction, MemberState, Present } from './member-state.ts'
-import { absenceCause } from './missing-member.ts'
+import { absenceCause, type Expiry } from './missing-member.ts'
 import type { Found } from './ownership.ts'
 import { isMachine, type Removal } from './parse.ts'
 import { givesUp } from './retry.ts'
@@ -42,6 +42,8 @@ export interface Reads {
   calls?: { answered: ReadonlySet<string>; unanswered: ReadonlySet<string> }
   /** When the machine's backstop fired; null if it has not, or there is none. */
   backstopFiredAt?: number | null
+  /** Read with `backstopFiredAt`. */
+  expiry?: Expiry | null
   /** The members that earlier removals of the attempt verified gone. */
   goneEarlier?: readonly Member[]
   /** Why the accepted delete operation failed; null if it has not, or that is unknown. */
@@ -200,6 +202,7 @@ export const causeOf = ({ removal, reads }: Facts, member: Member, absent: Absen
     providerReason: absent.terminated?.reason ?? (machine ? removal.evidence?.vanished?.reason : null) ?? null,
     unanswered: reads.calls?.unanswered.has(identityKey(member)) === true,
     ttlFiredAt: machine ? (reads.backstopFiredAt ?? null) : null,
+    direct: machine ? { expiry: reads.expiry ?? null, endedAt: absent.terminated?.at, foundAt: removal.openedAt } : undefined,
   })
 }
 

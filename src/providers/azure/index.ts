@@ -24,7 +24,7 @@ import { sdkToken, type TokenSource } from './credentials.ts'
 import { checkBackend } from './doctor.ts'
 import { policiesOf } from './policy.ts'
 import { priceOf } from './price.ts'
-import { usableTypesFirst } from './quota.ts'
+import { totalQuota, usableTypesFirst } from './quota.ts'
 import { findVms, inspectGroup, listGroup, pollOperation, readResource, readDisk } from './read.ts'
 import { removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
@@ -109,6 +109,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     writesLabels: true,
     powerNeedsRead: true,
     hasOneSpotQuota: true,
+    totalQuota,
     countsRequests: true,
 
     parseConfig: (given) => withoutDefaults(configOf(given)),

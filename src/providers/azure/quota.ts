@@ -6,8 +6,18 @@ import { allPages } from '../cloud/pages.ts'
 import { listPages, type Arm } from './client.ts'
 import { defaultTypes, hasDefaultTypes } from './config.ts'
 import { isStockImage } from './create.ts'
+import type { TotalQuota } from '../../model/provision/refusals.ts'
 
 const { ok, quota, problem } = checksOf('azure')
+
+/** The series whose names give their vCPUs. In older ones, such as `D11_v2`, the number is only a model. */
+const sizeWithVcpus = /^Standard_(?:[BF]\d+[a-z]*(?:_v\d+)?|[DE]\d+[a-z]*_v[3-9])$/i
+
+/** Azure has one error code for all quotas of vCPUs, so only its message tells the total from a family's. */
+export const totalQuota: TotalQuota = {
+  isNamedIn: (message) => /\b(?:Total Regional Cores|LowPriorityCores) quota/i.test(message),
+  vcpusOf: (type) => (sizeWithVcpus.test(type) ? Number(/\d+/.exec(type)?.[0]) : null),
+}
 
 interface Sku {
   resourceType: string

@@ -9,6 +9,8 @@ import { imagePath } from './create.ts'
 import { managesRule, readRule } from './network.ts'
 import { fullPermissions } from './policy.ts'
 import { preflight } from './preflight.ts'
+import { briefDuration } from '../../lib/duration.ts'
+import { lifetimeMarginSeconds } from '../../model/direct/lifetime.ts'
 
 const { ok, problem, failed, openSsh } = checksOf('gcp')
 
@@ -38,8 +40,18 @@ const checkImage = async (gcp: Gcp, context: CallContext): Promise<DoctorCheck> 
   return ok('image', `${image} is ${name}`)
 }
 
-const checkGuard = async (gcp: Gcp, context: CallContext): Promise<DoctorCheck> => {
+type DoctorContext = CallContext & { isDirect?: boolean }
+
+const unguarded = problem(
+  'warning',
+  'guard',
+  `no guardServiceAccount is set, so an expired machine runs until a cleanup, or until Compute Engine deletes it ${briefDuration(lifetimeMarginSeconds * 1000)} after its TTL`,
+  "create a service account for the guard, and set the backend's guardServiceAccount",
+)
+
+const checkGuard = async (gcp: Gcp, context: DoctorContext): Promise<DoctorCheck> => {
   const email = gcp.config.guardServiceAccount
+  if (email === null && context.isDirect) return unguarded
   if (email === null) return ok('guard', 'no guardServiceAccount is set, so direct machines have no guard; brokered ones need none')
   const remedy = 'grant roles/iam.serviceAccountUser on that service account'
   const path = `projects/-/serviceAccounts/${email}`
@@ -59,7 +71,7 @@ const checkSsh = async (gcp: Gcp, context: CallContext): Promise<DoctorCheck[]> 
     : []
 }
 
-export const checkBackend = async (open: () => Promise<Gcp>, context: CallContext): Promise<DoctorCheck[]> => {
+export const checkBackend = async (open: () => Promise<Gcp>, context: DoctorContext): Promise<DoctorCheck[]> => {
   let gcp: Gcp
   try {
     gcp = await open()

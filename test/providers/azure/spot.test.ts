@@ -81,6 +81,36 @@ describe('with a coordinator', () => {
     expect(await w.lease()).toMatchObject({ failureCode: 'quota', failureError: expect.stringContaining('more public IP addresses') })
   })
 
+  it("stops at a refusal for the total quota, and names that quota and the owner's leases", async () => {
+    const w = await open('is a trial', {})
+    Object.assign(w.fake.quotas, { cores: 4, publicIPAddresses: 10 })
+    for (const slug of ['one', 'two']) await w.lease({ slug })
+    const before = launches(w).length
+    const { failureCode, failureError } = await w.lease()
+    // The first size is refused for its family's quota.
+    expect([failureCode, launches(w).length - before]).toEqual(['quota', 2])
+    expect(failureError).toMatch(/Total Regional Cores quota.*Your other leases on this backend: one, two$/)
+  })
+
+  it("tries the other sizes after a family's quota, and a smaller or unknown one after the total", async () => {
+    const types = ['Standard_D4s_v5', 'Standard_E4s_v5', 'Standard_F8s_v2', 'Standard_D11_v2', 'Standard_B2s']
+    const w = await open('is a trial', { types })
+    w.fake.quotas.publicIPAddresses = 10
+    const tried = []
+    w.inject(({ body }) => {
+      const size = body?.properties?.hardwareProfile?.vmSize
+      if (size === undefined) return undefined
+      const title = tried.push(size) === 1 ? 'standardDSv5Family Cores' : 'Total Regional Cores'
+      return refusal(409, 'OperationNotAllowed', `It results in exceeding approved ${title} quota. Additional Required: ${tried.length}`)
+    })
+    const { failureError } = await w.lease()
+    expect(tried).toEqual(types.toSpliced(2, 1))
+    expect(failureError.match(/approved .*? quota|\n/g)).toEqual([
+      'approved standardDSv5Family Cores quota',
+      'approved Total Regional Cores quota',
+    ])
+  })
+
   it('advises spot=false after one refusal if there is no fallback', async () => {
     const w = await open('is a trial', { spot: true })
     expect(await w.lease()).toMatchObject({ failureCode: 'spot_unavailable', failureError: expect.stringContaining('--set spot=false') })

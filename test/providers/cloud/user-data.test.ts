@@ -1,13 +1,13 @@
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { guardScript } from '../../../src/guard/script.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
-import { backstopTags, grantTags } from '../../../src/providers/cloud/guest-tags.ts'
+import { backstopTags, grantTags, guardTags } from '../../../src/providers/cloud/guest-tags.ts'
 import { cloudInit } from '../../../src/providers/cloud/user-data.ts'
 import { guestSuite, startGuest } from '../../support/guest/index.ts'
 import { forRelease } from '../../support/services/skip.ts'
@@ -82,5 +82,39 @@ forRelease(guestSuite)("a fleet's box, booted by cloud-init", () => {
     expect(guest.running()).toBe(true)
     tags = { ...tags, ...backstopTags(1, 5) }
     await until(() => !guest.running(), 'the guest has powered off', 60_000)
+  })
+})
+
+forRelease(guestSuite)('a direct machine whose ext4 disk is full', () => {
+  it('runs until it has expired, and then ends itself', { timeout: 180_000 }, async () => {
+    const labels = { leasehold: 'true', provider: 'aws', keep: 'false', state: 'ready', expires_at: '9000' }
+    let tags = guardTags(labels, 1000)
+    let reads = 0
+    const server = createServer((_request, response) => {
+      reads++
+      response.end(Object.entries(tags).reduce((lines, tag) => `${lines}${tag.join('=')}\n`, ''))
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const { port } = server.address()
+    const disk = mkdtempSync(join(tmpdir(), 'lh-disk-'))
+    execFileSync('sh', ['-ec', 'truncate -s 64M $0.img; /sbin/mkfs.ext4 -q -m 0 $0.img; mount -o loop $0.img $0; rm $0.img', disk])
+    const direct = { ...request, ssh: { hostKey, authorizedKey: holder.publicKey }, direct: { guard: guardScript, nowMs: 0 } }
+    const ownScripts = { user: 'worker', readTags: `curl -fsS http://127.0.0.1:${port}/`, selfDelete: 'systemctl poweroff' }
+    const guest = await startGuest(cloudInit(direct, ownScripts), { ports: [port], disk })
+    onTestFinished(async () => {
+      await guest.stop()
+      server.close()
+      execFileSync('umount', ['--lazy', disk])
+      rmSync(disk, { recursive: true })
+    })
+    await guest.booted()
+    // A job that keeps logging takes every block that becomes free.
+    const fill = () => spawnSync('sh', ['-c', 'dd if=/dev/zero bs=1k >> "$0/log"', disk], { encoding: 'utf8' }).stderr
+    expect(fill()).toContain('No space left')
+    const before = reads
+    await until(() => fill() && reads > before + 10, 'ten more polls', 60_000)
+    expect(guest.running()).toBe(true)
+    tags = guardTags(labels, 9_100_000)
+    await until(() => fill() && !guest.running(), 'the guest has powered off', 60_000)
   })
 })

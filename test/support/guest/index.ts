@@ -69,9 +69,10 @@ systemd-nspawn --boot --directory=root --machine=guest --register=no --keep-unit
  * @param ports loopback ports of this machine that the guest reaches under the same numbers
  * @param binds read-only mounts, as `source:target`
  * @param pollSeconds how often the guest reads its tags
+ * @param disk the folder whose file system receives the guest's writes
  */
-export const startGuest = async (userData, { ports = [] as number[], pollSeconds = 1, binds = [] as string[] } = {}) => {
-  const folder = mkdtempSync(join(tmpdir(), 'lh-guest-'))
+export const startGuest = async (userData, { ports = [] as number[], pollSeconds = 1, binds = [] as string[], disk = tmpdir() } = {}) => {
+  const folder = mkdtempSync(join(disk, 'lh-guest-'))
   const inGuest = (path) => join(folder, 'upper', path)
   const files = {
     'var/lib/cloud/seed/nocloud/user-data': userData,

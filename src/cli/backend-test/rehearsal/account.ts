@@ -13,6 +13,7 @@ import { withTiming } from '../../../engine/backends/timing.ts'
 import { callProvider, unknownOutcome } from '../../../engine/backends/call.ts'
 import type { LocalBackend } from './backend.ts'
 import type { Rehearsal } from './folder.ts'
+import { notVisibleYetText, unprovedUntil } from '../../../model/provision/absence.ts'
 
 export interface Account {
   provider: Provider
@@ -21,7 +22,8 @@ export interface Account {
   place: 'cloud' | 'local'
   /** With `patience`, retries a failed read. @throws TestFailure unless the credentials reach the recorded account */
   requireScope(patience?: Patience): Promise<void>
-  stateOf(resource: ResourceIdentity): Promise<MachineState>
+  /** @param windowEnd until when a not-found proves nothing, in ms */
+  stateOf(resource: ResourceIdentity, windowEnd?: number | null): Promise<MachineState>
   /** Lists the resources of this installation. @param required the locations in which the listing must be complete; default: all */
   list(required?: readonly string[]): Promise<Listing>
 }
@@ -52,10 +54,12 @@ export const openAccount = async (
       const failure = answer.kind === 'known' || answer.isUnauthenticated ? 'credentials' : 'unreadable'
       throw new TestFailure(failure, `cannot read ${backend.scope} with your credentials: ${cause}. Restore access to it in this shell`)
     },
-    async stateOf(resource) {
+    async stateOf(resource, windowEnd = null) {
       const read = await callProvider(provider, 'the read', { ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
         provider.read(resource, config, { ...call, skipsDependents: true }),
       )
+      const until = read.kind === 'absent' ? unprovedUntil(read, windowEnd) : null
+      if (until !== null) return { kind: 'unknown', text: notVisibleYetText(until), obstacles: [] }
       const { kind, text, obstacles } = machineStateOf(read)
       return { kind, text: redact(text), obstacles: obstacles.map(({ failure, cause }) => ({ failure, cause: redact(cause) })) }
     },

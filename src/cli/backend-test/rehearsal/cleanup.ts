@@ -5,7 +5,7 @@ import { unlessAborted } from '../../../lib/deadline.ts'
 import { briefDuration } from '../../../lib/duration.ts'
 import { failed, ok } from '../../../model/backend-test/checks.ts'
 import { obstaclesOf, spreadMs, type Obstacle } from '../../../model/backend-test/failures.ts'
-import { settleMs } from '../../../model/provision/absence.ts'
+import { absenceCountsFrom, settleMs } from '../../../model/provision/absence.ts'
 import { isSameMember, uniqueMembers } from '../../../model/removal/identity.ts'
 import type { BackendCheck, LeaseView } from '../../../model/wire/index.ts'
 import type { RemovalView } from '../../../model/wire/removals.ts'
@@ -54,13 +54,19 @@ const readRemains = async (rehearsal: Rehearsal, account: Account, { removals, o
   const ofListing = obstaclesOf(failure, incomplete ?? '')
   const remains = unansweredIn(attempts).map((text) => ({ text, obstacles: ofListing }))
   if (incomplete !== null) remains.push({ text: `whatever an incomplete listing hides (${incomplete})`, obstacles: ofListing })
+  const { visibilitySeconds } = account.provider
+  const now = await rehearsal.store.now()
   const listed = seen.map(({ resource }) => resource)
   for (const part of uniqueMembers([...attempts.flatMap(partsOf), ...listed])) {
     const isPart = (other: ResourceIdentity): boolean => isSameMember(other, part)
-    const ref = attempts.find((attempt) => partsOf(attempt).some(isPart))?.ref ?? seen.find(({ resource }) => isPart(resource))?.tags.ref
-    const state = await account.stateOf(part)
+    const attempt = attempts.find((one) => partsOf(one).some(isPart))
+    const ref = attempt?.ref ?? seen.find(({ resource }) => isPart(resource))?.tags.ref
     // Without a removal, only a sweep can delete the part.
     const needsListing = !removals.some((removal) => removal.ref === ref)
+    // A finished removal has verified the absence itself.
+    const countsFrom =
+      attempt && !needsListing ? absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, visibilitySeconds) : 0
+    const state = await account.stateOf(part, countsFrom > now ? countsFrom : null)
     const obstacles = [...state.obstacles, ...ofGroups.filter((one) => one.ref === ref), ...(needsListing ? ofListing : [])]
     const byHand = account.provider.manualRemoval?.(part, account.config)
     const text = `${nameOf(part)} (${state.text}${byHand ? `; to delete it yourself: ${byHand}` : ''})`

@@ -77,7 +77,7 @@ export const checkProvider = async (context: EngineContext, backends: readonly B
   try {
     const config = JSON.parse(first.config) as Record<string, unknown>
     const checks = await withDeadline(`the ${first.provider} provider check`, deadlineMs, new AbortController().signal, (signal) =>
-      provider.doctor(config, { signal, ...(first.scope ? { scope: first.scope } : {}) }),
+      provider.doctor(config, { signal, isDirect: context.guardGraceMs !== undefined, ...(first.scope ? { scope: first.scope } : {}) }),
     )
     return [...checks, ...cannotListWarning(provider)].map((check) => ({ ...check, message: `backend ${names}: ${check.message}` }))
   } catch (error) {

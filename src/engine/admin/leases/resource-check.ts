@@ -1,7 +1,7 @@
 /** Reads a lease's resource from its provider: found, missing or unknown. A failed read is never `missing` (I5). */
 import { DeadlineError } from '../../../lib/deadline.ts'
 import { errorText } from '../../../lib/redact.ts'
-import { absenceCountsFrom, notVisibleYetText } from '../../../model/provision/absence.ts'
+import { absenceCountsFrom, notVisibleYetText, unprovedUntil } from '../../../model/provision/absence.ts'
 import type { Ref } from '../../../model/ids.ts'
 import type { AuditRow } from '../../../model/wire/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../../providers/contract.ts'
@@ -57,7 +57,7 @@ const readIdentity = async (
     case 'present':
       return byExistence(answer.found)
     case 'absent':
-      return notFound(until, answer.proof)
+      return notFound(unprovedUntil(answer, until), answer.proof)
     case 'replaced':
       return missing(null, answer.why)
     case 'unknown':
