@@ -70,14 +70,22 @@ const external = (id: string): boolean => !/^[./]/.test(id) && !isBuiltin(id) &&
 // In each of these two bundles, a provider package shares its classes and its registry with the program.
 const provider = join(dist, 'plugin/index.js')
 
+const entries = { box: join(dist, 'library/index.js'), provider }
+
 await build({
-  input: { box: join(dist, 'library/index.js'), provider },
+  input: { 'box-chunk': entries.box, 'provider-chunk': provider },
   platform: 'node',
   external,
   plugins,
   preserveEntrySignatures: 'allow-extension',
   output: { dir, comments: false, codeSplitting: splitInto({ client: ['library/index.js'], transports, engine }) },
 })
+
+// An entry's chunk also exports what other chunks import from it, so a file in front of it names the public exports.
+for (const [name, entry] of Object.entries(entries)) {
+  const names = Object.keys((await import(entry)) as object)
+  writeFileSync(join(dir, `${name}.js`), `export { ${names.join(', ')} } from './${name}-chunk.js'\n`)
+}
 
 const command = await build({
   input: { main: join(dist, 'main.js'), provider },

@@ -159,6 +159,10 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
     const { settings } = await serve('box-data')
     const script = '"$NODE" --input-type=module -e "$PROGRAM" 2>&1'
     expect(await sh(folder, script, { ...settings, NODE: process.execPath, PROGRAM: program })).toBe('hi\n { deleted: true }\n')
+    const names = `console.log(Object.keys(await import('leasehold/box')).join())`
+    expect(await sh(folder, script, { NODE: process.execPath, PROGRAM: names })).toBe(
+      'ApiError,BoxError,ClientError,NoAnswer,attachBox,openBox\n',
+    )
     const loaded = await sh(folder, `NODE_DEBUG=esm ${script} | grep -o 'bundle/[a-z]*'`, {
       ...settings,
       NODE: process.execPath,
