@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { backendConfig, normalised } from '../model/settings/shapes.ts'
 import type { BackendView } from '../model/wire/index.ts'
-import { providerNames } from '../providers/registry.ts'
+import { descriptorOf, providerNames } from '../providers/registry.ts'
 import { definePolicy } from './settings/backend-policy.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { defineTest } from './backend-test/command.ts'
@@ -177,10 +177,9 @@ const defineAdd = (command: Command, cli: Cli): void => {
     }
     const { backend, warnings } = (await client.call<{ backend: BackendView; warnings?: string[] }>('POST', '/v1/backends', { body })).body
     for (const warning of warnings ?? []) cli.warn(warning)
-    cli.show(
-      flags,
-      { ...backend, warnings },
-      () => `Added backend ${backend.name} to project ${backend.project}${backend.isDefault ? ' as its default' : ''}.\n`,
-    )
+    const added = `Added backend ${backend.name} to project ${backend.project}${backend.isDefault ? ' as its default' : ''}.\n`
+    const test = `leasehold backend test ${backend.name}${backend.project === 'default' ? '' : ` --project ${backend.project}`} --full`
+    const untried = `The ${backend.provider} provider has never run against a real account. Before you rely on it, run "${test}".\n`
+    cli.show(flags, { ...backend, warnings }, () => (descriptorOf(backend.provider)?.untried ? added + untried : added))
   })
 }

@@ -10,7 +10,7 @@ import { protectionOf } from '../box/tree/pairing.ts'
 import { type CopiedBox, noteFetched } from '../box/unsaved.ts'
 import type { LeaseHandle } from '../leasing/handle.ts'
 import type { Access } from '../model/wire/index.ts'
-import { useBox, type UsedBox } from './leasing/use-box.ts'
+import { useBox, warnIfClaimed, type UsedBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
@@ -72,7 +72,8 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
     }
     cli.show(flags, { files }, () => '')
   }
-  const inRunning = ({ context, connection, signal }: UsedBox): Promise<void> => {
+  const inRunning = ({ handle, context, connection, signal }: UsedBox): Promise<void> => {
+    if (!from) warnIfClaimed(handle.holder, handle.lease)
     const how: Copy = {
       box: connection.shell(signal),
       sharesFiles: isProcessBox(connection.access),

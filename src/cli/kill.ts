@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { recordEnd, stopDetached } from '../box/detached/index.ts'
 import { type DetachedResult, readStoppedDetached } from '../box/detached/stopped.ts'
 import type { LeaseView } from '../model/wire/index.ts'
-import { noDetachedCommand, useBox } from './leasing/use-box.ts'
+import { noDetachedCommand, useBox, warnIfClaimed } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError } from './support/errors.ts'
@@ -24,7 +24,8 @@ export const define = (command: Command, cli: Cli): void => {
       flags,
       id,
       'read',
-      async ({ context, connection, signal }) => {
+      async ({ handle, context, connection, signal }) => {
+        warnIfClaimed(handle.holder, handle.lease)
         const { killed, detached } = await stopDetached(context, connection, signal)
         if (detached === null) return noDetachedCommand(connection.lease)
         await recordEnd(context, connection, detached, signal)

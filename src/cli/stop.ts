@@ -9,6 +9,7 @@ import { thisTree } from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
+import { warnIfClaimed } from './leasing/use-box.ts'
 import {
   accountText,
   backstopWarning,
@@ -33,7 +34,7 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--id <id|slug>', 'the lease (alternative to the argument)')
     .addOption(new Option('--retain', 'release the lease but keep its box until a later "leasehold stop"').conflicts('delete'))
     .option('--delete', 'delete the box (default)')
-    .option('--reclaim', 'release the lease even if another repository has claimed it')
+    .option('--reclaim', "release another repository's lease; without it, direct mode and --reuse refuse, and a coordinator's stop warns")
     .option('--no-wait', 'do not wait for the deletion to be verified')
     .option('--wait-timeout <duration>', 'how long to wait (default 30s, or 10m on a cloud)', positiveDuration)
   withJson(withConnection(command))
@@ -60,6 +61,8 @@ const stop = async (cli: Cli, flags: StopFlags, identifier: string): Promise<voi
   if (handle === null) return
   // With --mine, the warning came before the question.
   const unsaved = flags.retain || flags['mine'] ? null : unsavedWarning(handle.holder, handle.lease)
+  // Direct mode and --reuse refuse instead.
+  if (!handle.holder.direct && !flags.reclaim && flags.reuse === undefined) warnIfClaimed(handle.holder, handle.lease)
   const releasing = handle.release({
     box: flags.retain ? 'retain' : 'delete',
     ifInUse: flags.reuse === undefined ? 'release' : 'leave',

@@ -20,6 +20,8 @@ export interface ProviderOptions {
 export interface ProviderDescriptor extends ProviderDefaults, TimerTraits {
   /** Its boxes cost money, and take minutes to create and delete. */
   cloud?: true
+  /** It has run only against fakes or emulators. */
+  untried?: true
   /** The cheapest machine that can run a command, for `backend test`. */
   smallest?: MachineSpec
   /** The vCPUs of `smallest`, for the test's question about its cost. */
@@ -56,6 +58,7 @@ const descriptors: ProviderDescriptor[] = [
   {
     name: 'aws',
     cloud: true,
+    untried: true,
     guestTimer: ['coordinator', 'direct'],
     readsMetadata: true,
     smallest: { type: 't3.micro', diskGB: 8 },
@@ -67,6 +70,7 @@ const descriptors: ProviderDescriptor[] = [
   {
     name: 'azure',
     cloud: true,
+    untried: true,
     guestTimer: ['coordinator', 'direct'],
     readsMetadata: true,
     smallest: { type: 'Standard_B2ts_v2', diskGB: 30 },
@@ -78,6 +82,7 @@ const descriptors: ProviderDescriptor[] = [
   {
     name: 'gcp',
     cloud: true,
+    untried: true,
     guestTimer: ['direct'],
     readsMetadata: true,
     smallest: { type: 'e2-micro', diskGB: 10 },
@@ -89,6 +94,7 @@ const descriptors: ProviderDescriptor[] = [
   {
     name: 'hetzner',
     cloud: true,
+    untried: true,
     smallest: { type: 'cx23' },
     smallestVcpus: 2,
     callsPerSecond: 1,
@@ -98,6 +104,7 @@ const descriptors: ProviderDescriptor[] = [
   {
     name: 'daytona',
     cloud: true,
+    untried: true,
     smallest: { type: 'daytona-small' },
     smallestVcpus: 1,
     hidesFailedBoxes: true,

@@ -130,7 +130,9 @@ withAws('provider aws in the CLI and the API', () => {
     const hosts = fakeHosts(proxy)
     const { url } = await startCoordinator({ data, port: await freePort(), env: proxy.env })
     const run = (line: string) => cli({ ...isolated, LEASEHOLD_URL: url }, ...line.split(' '))
-    await run('backend add ec2 --provider aws --set macHosts=true')
+    expect((await run('backend add ec2 --provider aws --set macHosts=true')).stdout).toMatch(
+      /never run against a real account.*test ec2 --full/,
+    )
     const allocate = 'admin hosts allocate --backend ec2 --type mac2.metal --zone us-east-1a'
     for (const line of [allocate, 'backend test ec2'])
       expect(await run(line)).toMatchObject({ status: 2, stderr: expect.stringMatching(/costs money.*--yes/) })

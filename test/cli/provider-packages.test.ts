@@ -29,6 +29,19 @@ it('takes a box of a configured package through its life', async () => {
   expect(readdirSync(folder)).toEqual(['account'])
 })
 
+it('refuses a direct test of a package without relabel, before it creates anything', async () => {
+  const { run, config, elsewhere } = configured(['./plain.mjs'])
+  const source = `import base from '${example}'
+    const create = () => Promise.reject(new Error('it was called'))
+    export default { ...base, load: async (options) => ({ ...(await base.load(options)), relabel: undefined, create }) }`
+  writeFileSync(join(elsewhere, 'plain.mjs'), source)
+  writeFileSync(join(elsewhere, 'account'), 'one')
+  await run(`backend add files --provider file --set folder=${elsewhere} --config ${config}`)
+  const { status, out, err } = await run(`backend test files --config ${config}`)
+  expect([status, out + err]).toEqual([1, expect.stringContaining('has no "relabel"')])
+  expect(out + err).not.toContain('it was called')
+})
+
 it('cleans up other providers, and reports the backend, when its package is not loaded', async () => {
   const { run, config, elsewhere, expired, machines } = configured([example])
   writeFileSync(join(elsewhere, 'account'), 'one')

@@ -218,6 +218,15 @@ describe('run --id', () => {
     expect(claims()).toEqual(before)
   })
 
+  it.each([
+    [[], true],
+    [['--reclaim'], false],
+  ])("stop %j releases another repository's lease, and warns: %s", async (flags, warns) => {
+    await box.run(['run', '--id', lease.id, '--', 'true'])
+    const { status, err } = await box.run(['stop', lease.id, '--no-wait', ...flags], elsewhere())
+    expect([status, err.includes('is claimed by another repository'), releases().length]).toEqual([0, warns, 1])
+  })
+
   it('--reclaim moves the claim: repository and time, in one write', async () => {
     await box.run(['run', '--id', lease.id, '--', 'true'])
     const [before] = claims()

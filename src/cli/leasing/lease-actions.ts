@@ -35,7 +35,10 @@ export const defineCreate = (
 ): void => {
   command
     .option('--id <lease id>', 'client-chosen ID (lh_ and 12 hex digits); repeating the command returns the same lease')
-    .option('--keep', 'keep the box when the lease is released through the API; "leasehold stop" still deletes it')
+    .option(
+      '--keep',
+      'keep the box when the lease is released through the API; in direct mode it then never expires. "leasehold stop" still deletes it',
+    )
   withJson(withConnection(withLeaseOptions(command)))
   act(command, async (given) => {
     const { flags, approve } = await withDefaults(given)

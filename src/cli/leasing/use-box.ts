@@ -102,3 +102,9 @@ export const useBox = async (
     if (mode === 'renew' && use?.ended.aborted === false) await leaveIdle(handle)
   }
 }
+
+/** Released programs act on another repository's lease, so that is only a warning. */
+export const warnIfClaimed = ({ keeper, reporter }: Holder, { id }: LeaseView): void => {
+  const claim = keeper.foreignClaim(id)
+  if (claim) reporter.warn(`lease ${id} is claimed by another repository, ${claim.repoRoot}, which may still be using it`)
+}

@@ -1,4 +1,11 @@
-/** Gives a provider the timing of one backend, or of all the backends of an account. */
+/**
+ * Gives a provider the timing of one backend, or of all the backends of an account. Each value comes from the backend's settings, or else
+ * the provider, or else the fallback. Settings that cannot be parsed are skipped without an error.
+ *
+ * A proof of absence depends on these values. So the caller must pass the settings of the backend that created the resource, and make its
+ * reads with the same settings: invalid ones then fail the read, and the defaults prove nothing. The result inherits from the provider,
+ * so it must not be spread or copied.
+ */
 import { type BackendTiming, fallbackTiming, longestTiming, timingKeys } from '../../model/provision/timing.ts'
 import type { Config, Provider, Timing } from '../../providers/contract.ts'
 import type { BackendRow } from '../../store/backends.ts'

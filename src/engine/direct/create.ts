@@ -113,8 +113,10 @@ const provision = async (
     const waits = waitNotes({}, autoCleanup, reserved.lease)
     const notes = keepsFiles(reserved.lease) ? ({ autoCleanup: 'true', ...waits } as const) : {}
     claim ??= file.write(null, withNotes(claimFor(runtime, reserved, 'provisioning', await store.now()), notes))
+    const provider = providerOf(runtime.context, reserved.lease.provider)
+    if (!provider.relabel) throw new Error(`the ${provider.name} provider has no "relabel", which direct mode needs; use a coordinator`)
     // A coordinator would wait for the account to become readable; a command fails at once.
-    const wasChecked = earlier === null && providerOf(runtime.context, reserved.lease.provider).isEngine
+    const wasChecked = earlier === null && provider.isEngine
     const unreached = wasChecked ? null : await outOfReach(runtime, reserved)
     const isRejectedNext = unreached?.kind === 'other_account' && reserved.attempt.called_at === null
     if (unreached !== null && !isRejectedNext) throw new Error(unreached.why)
