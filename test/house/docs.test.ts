@@ -129,6 +129,13 @@ describe('the documents', () => {
     expect(links.filter(({ path }) => !isPackaged(path))).toEqual([])
   })
 
+  it('have a section for each shipped alert, which names it', () => {
+    const rules = read('deploy/prometheus-rules.yaml')
+    const anchors = anchorsOf(read('docs/guide/alerts.md')).slice(1)
+    expect([...rules.matchAll(/alert: (\w+)/g)].map(([, name]) => name.toLowerCase())).toEqual(anchors)
+    expect([...rules.matchAll(/runbook: docs\/guide\/alerts.md#(\w+)/g)].map(([, anchor]) => anchor)).toEqual(anchors)
+  })
+
   it('are all listed in the index of the manual', () => {
     const listed = new Set(['docs/README.md', ...linksIn('docs/README.md', read('docs/README.md')).map(({ path }) => path)])
     expect(documents.filter((file) => file.startsWith('docs/') && !listed.has(file))).toEqual([])
