@@ -18,6 +18,9 @@ import { downloadLeftovers } from './run/finish.ts'
 import { type Downloaded, downloadResults, type DownloadSource } from './run/return.ts'
 import { below } from './run/start.ts'
 
+/** Stands for the user's path in the advice after `--detach`. */
+export const pathPlaceholder = 'PATH'
+
 /** A running or a stopped box with a detached command. */
 export interface JobBox {
   handle: LeaseHandle
@@ -65,7 +68,8 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
     if (leftRunning.length > 0) holder.reporter.warn(leftRunningWarning(name, leftRunning))
     const findOpen = (): Promise<OpenFile[]> => box.findOpen({ subfolder, paths: wanted.paths })
     const openBefore = await findOpen()
-    const missing = job.ended?.exitStatus === 0 ? 'fail' : 'name-absent'
+    // Even a failed job's files must not be deleted because the advice was typed as printed.
+    const missing = job.ended?.exitStatus === 0 || wanted.paths.includes(pathPlaceholder) ? 'fail' : 'name-absent'
     const source = { ...box.source(subfolder), since: beganAt }
     const downloaded = await downloadResults(holder, source, { ...wanted, missing })
     const { downloads, absent = [] } = downloadLeftovers(downloaded, wanted.paths)

@@ -170,7 +170,10 @@ export interface Box extends AsyncDisposable {
   syncBack(options?: Abortable & { folder?: string }): Promise<SyncBackResult>
   /** Copies a local file or folder into a folder of the box. */
   upload(source: string, folder?: string, options?: Abortable): Promise<void>
-  /** Copies a file, a folder or the matches of a pattern into a local folder. */
+  /**
+   * Copies a file, a folder or the matches of a pattern into a local folder.
+   * If a sync replaced an ended job's file among them, it then throws, or warns in a reused box.
+   */
   download(source: string, folder?: string, options?: Abortable): Promise<void>
   /** Forwards a local port, by default a free one, to the box's loopback interface. `signal` closes the tunnel. */
   tunnel(port: number, options?: Abortable & { localPort?: number }): Promise<BoxTunnel>

@@ -139,7 +139,7 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
   async download(source, folder = '.', options = {}) {
     const local = resolve(checkPath('the folder', folder))
     checkKeys(options, ['signal'])
-    await trackDownload(use, checkPath('the source', source), async () => {
+    await trackDownload(use, checkPath('the source', source), options.signal, async () => {
       if (existsSync(local) && !statSync(local).isDirectory())
         throw invalidInput(`${local} is not a folder on this machine; name the folder to download into`)
       return await copy(use, options, (how) => copyOut(how, source, local))

@@ -44,12 +44,13 @@ describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mo
     expect([job.read('out/rows'), await job.state()]).toEqual(['last\n', 'released'])
   })
 
-  it('stays if the advice after --detach is typed as printed', async () => {
+  it.each([0, 3])('stays if the advice after --detach is typed as printed, and the job exits %i', async (status) => {
     const box = await open()
-    const job = await detachJob(box, [], 'echo 1 > model')
+    const job = await detachJob(box, [], `echo 1 > model; exit ${status}`)
     const advice = /"leasehold (logs .*?)"/.exec(job.started.err)[1]
-    expect([advice, (await box.cli(advice.split(' '))).status]).toEqual([`logs ${job.id} --follow --download PATH --stop`, 125])
-    await job.ok(advice.replace('PATH', 'model'))
+    expect([advice, (await box.cli(advice.split(' '))).status]).toEqual([`logs ${job.id} --follow --download PATH --stop`, status || 125])
+    expect(await job.state()).toBe('active')
+    expect((await box.cli(advice.replace('PATH', 'model').split(' '))).status).toBe(status)
     expect(await job.state()).toBe('released')
   })
 
@@ -145,12 +146,30 @@ withDocker('a job in a Docker box', () => {
     expect(await boxes()).toEqual({})
   })
 
+  it("fails the download of a replaced file that a worker wrote after the job's end", slow, async () => {
+    const { ok, cli } = await openWorkTree('direct')
+    await ok(`run --detach -- setsid sh -c 'until [ -e go ]; do sleep 0.1; done; echo rows > code; touch done' >&- 2>&- &`)
+    await ok('logs . --follow')
+    await ok('run --no-sync -- touch go; until [ -e done ]; do sleep 0.1; done')
+    await ok('run -- true')
+    const download = (path) => cli(`logs . --follow --download ${path} --download-to ../saved`)
+    expect((await download('done')).status).toBe(0)
+    expect((await ok('run --sync-back')).err).not.toContain('a sync replaced')
+    expect(await download('code')).toMatchObject({ status: 125, err: expect.stringMatching(/a sync replaced code.*replaced-1\.tar/) })
+  })
+
   it('gives a fetch the answer of a download, also after its box has stopped', slow, async () => {
     const { ok, cli, home, pass } = await openWorkTree('direct')
     const id = (await ok('run --detach -- echo result > code; echo more > new')).out.trim()
     await ok('logs . --follow')
     await ok('run -- true')
+    const expectCopyWarning = async () => {
+      expect((await ok(`cp ${id}:code ../copy`)).err).toContain('a sync replaced code')
+      expect((await ok(`cp ${id}:new ../copy`)).err).not.toContain('warning')
+    }
+    await expectCopyWarning()
     await pass(100)
+    await expectCopyWarning()
     expect((await ok('kill .')).out).toContain('its box has stopped')
     const expired = await cli(`run --id ${id} --sync-back`)
     expect(expired).toMatchObject({ status: 125, err: expect.not.stringContaining('repeat your run') })

@@ -352,6 +352,26 @@ describe('the library', () => {
     expect([inBox('cat a b'), box.lines.join().includes('"server: true"')]).toEqual(['old\nmine\n', !server])
   })
 
+  it.each([undefined, 'dev'])('reports the download of a replaced result, and fails after the job unless reused (%s)', async (reuse) => {
+    const local = localBox(there, { PATH: process.env.PATH, HOME: root })
+    const box = runnerAt(join(root, 'home'), { ...standInLease(), reuse }, local).library()
+    const download = (path) => box.download(path, join(root, 'saved'))
+    const warnings = () => box.lines.filter((line) => line.includes('a sync replaced results')).length
+    await box.sync()
+    await box.startDetached(untilTestEnds())
+    await box.exec('echo rows > results')
+    await box.sync()
+    await download('results')
+    expect(warnings()).toBe(1)
+    await box.killDetached()
+    await download('a')
+    if (reuse) await download('res*')
+    else await expect(download('res*')).rejects.toThrow(/a sync replaced results, .*replaced-1\.tar/)
+    expect([warnings(), box.unsaved()]).toEqual(reuse ? [2, []] : [1, ['.leasehold-tree/replaced-1.tar']])
+    await download('.leasehold-tree/replaced-1.tar')
+    expect(box.unsaved()).toEqual([])
+  })
+
   it('opens a session around exec only while a job is running', async () => {
     const local = localBox(there, { PATH: process.env.PATH, HOME: root })
     let sessions = 0

@@ -19,7 +19,7 @@ export interface Inspection {
   leftRunning: string[]
   /** When it began, as `fileTimeNow` gives it. Empty if that is unknown. */
   beganAt: string
-  /** The files that changed while the job ran, and that a sync has replaced. */
+  /** The files that changed after the job began, and that a sync has replaced. */
   overwritten: Overwritten[]
 }
 

@@ -6,23 +6,26 @@ export interface Overwritten {
   path: string
   /** The box's archive with the earlier file. A restored deletion has none. */
   archive: string | undefined
+  /** `later`: it changed after the job's end, as by a formatter or by a worker that left the session. Only `logs --download` counts those. */
+  kind: keyof typeof prefixes
 }
 
-/** The list has each archive, followed by its files. Versions up to 0.8 take a deletion for an archive without files. */
-const prefixes = { file: './', deletion: '-' }
+/** The list has each archive, followed by its files. Versions up to 0.8 take the other kinds for archives without files. */
+const prefixes = { file: './', later: '+', deletion: '-' }
+const kinds = ['file', 'later', 'deletion'] as const
 
-export const formatOverwritten = (archive: string | undefined, files: readonly string[], deleted: readonly string[]): string[] => {
-  const archived = files.length === 0 ? [] : [archive, ...files.map((path) => prefixes.file + path)]
-  return [...archived, ...deleted.map((path) => prefixes.deletion + path)].map((name) => `${name}\0`)
+export const formatOverwritten = (archive: string | undefined, paths: Record<Overwritten['kind'], readonly string[]>): string[] => {
+  const names = kinds.flatMap((kind) => paths[kind].map((path) => `${prefixes[kind]}${path}\0`))
+  return archive === undefined ? names : [`${archive}\0`, ...names]
 }
 
 export const parseOverwritten = (names: readonly string[]): Overwritten[] => {
   const files: Overwritten[] = []
   let archive = ''
   for (const name of names) {
-    if (name.startsWith(prefixes.file)) files.push({ path: name.slice(prefixes.file.length), archive })
-    else if (name.startsWith(prefixes.deletion)) files.push({ path: name.slice(prefixes.deletion.length), archive: undefined })
-    else archive = name
+    const kind = kinds.find((one) => name.startsWith(prefixes[one]))
+    if (kind === undefined) archive = name
+    else files.push({ path: name.slice(prefixes[kind].length), archive: kind === 'deletion' ? undefined : archive, kind })
   }
   return files
 }
@@ -47,7 +50,7 @@ export const findIncomplete = (
   if (overwritten.length === 0) return null
   const names = new Set(overwritten.map(({ path, archive }) => (archive === undefined ? `${path} (deleted)` : path)))
   const archives = [...new Set(overwritten.flatMap(({ archive }) => archive ?? []))].filter(exists)
-  const problem = `a sync replaced ${someOf([...names])}, which changed in the box while ${job} ran, so its results may be incomplete`
+  const problem = `a sync replaced ${someOf([...names])}, which changed in the box after ${job} began, so its results may be incomplete`
   if (archives.length === 0) return { why: problem, archives }
   return { why: `${problem}. The box has archives of the earlier files. ${copyUnsavedAdvice(lease, archives)}`, archives }
 }

@@ -11,7 +11,7 @@ import { parseOverwritten } from './overwritten.ts'
 export type DetachedResult = Omit<Detached, 'hasMore' | 'next'>
 
 /** `folder`: as recorded at the command's start. */
-type StoppedResult = DetachedResult & Pick<Inspection, 'overwritten'> & { folder: string }
+export type StoppedResult = DetachedResult & Pick<Inspection, 'overwritten'> & { folder: string }
 
 const readFolder = (folder: string, mayRun: boolean): StoppedResult | null => {
   const has = (name: string): boolean => existsSync(join(folder, name))

@@ -25,8 +25,13 @@ export const planOverwritten = async (turn: Turn, save: Update['save'], deleted:
   // A worker that left the job's session may still write after the job's end.
   const open = job.state === 'ended' && save ? await readOpenFiles(turn.session) : undefined
   // A file whose time cannot be read may be the job's.
-  const files = paths.filter((path) => open?.isOpen(path) || changedDuring(span, times.get(path) ?? span.beganAt))
-  return formatOverwritten(save?.archive, files, changedDuring(span, undefined) ? deleted : [])
+  const timeOf = (path: string): string => times.get(path) ?? span.beganAt
+  const isJobs = (path: string): boolean => open?.isOpen(path) || changedDuring(span, timeOf(path))
+  return formatOverwritten(save?.archive, {
+    file: paths.filter(isJobs),
+    later: paths.filter((path) => !isJobs(path) && timeOf(path) >= span.beganAt),
+    deletion: changedDuring(span, undefined) ? deleted : [],
+  })
 }
 
 /** Call it when a sync has seen all the box's changes. Later deletions are then not those of a job that has ended. */
@@ -44,7 +49,7 @@ export const readJobResults = async ({ session, record, pairing }: Turn): Promis
   if (job?.state !== 'ended') return () => null
   const { output, problem } = await session.query('overwritten', [])
   if (problem !== null) throw new Error(`cannot check whether a sync replaced files of ${job.name}: ${problem}`)
-  const listed = parseOverwritten(output.toString().split('\0'))
+  const listed = parseOverwritten(output.toString().split('\0')).filter(({ kind }) => kind !== 'later')
   const existing = new Map<string, Signature | null>()
   if (listed.length > 0) await session.list([...new Set(listed.flatMap(({ archive }) => archive ?? []))], new Map(), existing)
   const reported = record.endedJob?.id === job.id ? record.endedJob.reported : 0

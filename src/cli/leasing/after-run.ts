@@ -4,6 +4,7 @@ import { hasCode } from '../../box/errors.ts'
 import { getLease, isGone } from '../../box/lease/get.ts'
 import { stateFolder } from '../../box/tree/box-list.ts'
 import { unsavedOf } from '../../box/unsaved.ts'
+import { pathPlaceholder } from '../../leasing/collect.ts'
 import { type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import { isOverdue } from '../../leasing/mode.ts'
 import type { RunResult } from '../../leasing/run/index.ts'
@@ -80,7 +81,7 @@ const adviseFollowing = ({ cli, handle, options }: Run): void => {
   // A reused box serves later runs, and may have a database.
   const toEnd = reuse === undefined ? `release the lease with "leasehold stop ${id}"` : `stop the command with "leasehold kill ${id}"`
   // Without a download, --stop would delete the command's files with the box.
-  const toCollect = required === '' ? ' --download PATH --stop". Omit --download if you need none of its files' : ' --stop"'
+  const toCollect = required === '' ? ` --download ${pathPlaceholder} --stop". Omit --download if you need none of its files` : ' --stop"'
   const advice =
     handle.isOwn && !keep
       ? `to wait for the command, get its output and files, and then delete the box, run "${follow}${toCollect}`

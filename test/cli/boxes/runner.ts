@@ -9,6 +9,7 @@ import { detachInBox, runInBox, syncBackOnly } from '../../../src/leasing/run/in
 import { hex } from '../../../src/lib/ids.ts'
 import { exec } from '../../../src/library/commands.ts'
 import { detachedOf } from '../../../src/library/detached.ts'
+import { unsavedDownloads } from '../../../src/library/downloads.ts'
 import { editRecorder } from '../../../src/library/edits.ts'
 import { filesOf } from '../../../src/library/files.ts'
 import { markedCommands } from '../../../src/lib/remote/marked.ts'
@@ -136,6 +137,7 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
         return detached.startDetached(['sh', '-ec', script], options)
       },
       lines,
+      unsaved: () => unsavedDownloads(use),
     }
   }
   return {
