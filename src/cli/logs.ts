@@ -16,7 +16,7 @@ import { leasePath } from '../client/leases.ts'
 import { thenDelete, type JobBox } from '../leasing/collect.ts'
 import { attachLease, type LeaseHandle } from '../leasing/handle.ts'
 import { runningSource } from '../leasing/run/return.ts'
-import { warnBeforeTtl } from '../leasing/ttl-warning.ts'
+import { warnReaderBeforeTtl } from '../leasing/ttl-warning.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { copyAdvice } from '../model/lease/stopped.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
@@ -82,11 +82,13 @@ const print = async ({ io }: Cli, flags: Flags, output: Buffer): Promise<void> =
 
 const printServiceLog = async (cli: Cli, flags: Flags, identifier: string, service: string): Promise<void> => {
   const { follow, tail } = flags as { follow?: true; tail?: number }
-  const { lease, holder } = await attachLease(holderOf(cli, await cli.session(flags), flags), identifier)
+  const handle = await attachLease(holderOf(cli, await cli.session(flags), flags), identifier)
+  const { lease, holder } = handle
   const { access } = await holder.client.get<AccessAnswer>(`${leasePath(lease.id)}/access`)
   const lines: string[] = []
   const onLine = (line: string): void => (flags.json ? void lines.push(`${line}\n`) : cli.io.out(`${line}\n`))
-  await readServiceLog(access, service, { follow, tail, onLine, signal: new AbortController().signal })
+  const reading = readServiceLog(access, service, { follow, tail, onLine, signal: new AbortController().signal })
+  await reading.finally(follow ? warnReaderBeforeTtl(handle) : undefined)
   cli.show(flags, { leaseID: lease.id, service, output: lines.join('') }, () => '')
 }
 
@@ -158,7 +160,7 @@ const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }
 const runningJob = (cli: Cli, flags: Flags, box: UsedBox): JobBox => ({
   handle: box.handle,
   signal: box.signal,
-  follow: () => printLogs(cli, flags, box).finally(flags['follow'] ? warnBeforeTtl(box.handle) : undefined),
+  follow: () => printLogs(cli, flags, box).finally(flags['follow'] ? warnReaderBeforeTtl(box.handle) : undefined),
   inspect: () => inspectDetached(box.connection, box.signal),
   findOpen: (wanted) => findOpenDownloads(box.connection, wanted, box.signal),
   source: (subfolder) => runningSource(box.connection, subfolder, box.signal),

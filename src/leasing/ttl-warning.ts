@@ -1,4 +1,5 @@
 /** Warns an attached command before its lease reaches its TTL. */
+import { hasEnded, leasePath } from '../client/leases.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { isNearTtl } from '../model/lease/clocks.ts'
 import type { LeaseView } from '../model/wire/index.ts'
@@ -11,22 +12,55 @@ interface Timed {
   endsByItself(): boolean
 }
 
-/**
- * Warns while an extension can still let the command finish.
- * @param renewsBelowSeconds the remaining time from which a watch renews the TTL. The warning comes only well after that
- * @returns a function that ends the watch
- */
-export const warnBeforeTtl = (handle: Timed, renewsBelowSeconds?: number): (() => void) => {
+const leftMsOf = (handle: Timed): number => Math.round((handle.endsAt() - Date.now()) / 1000) * 1000
+
+/** @returns a function that warns if the TTL is near, once for each TTL */
+const ttlWarner = (handle: Timed, renewsBelowSeconds?: number): (() => void) => {
   let warnedOf: number | null = null
-  const timer = setInterval(() => {
-    const [endsAt, { id, ttlSeconds }] = [handle.endsAt(), handle.lease]
-    const leftMs = Math.round((endsAt - Date.now()) / 1000) * 1000
+  return () => {
+    const [endsAt, leftMs, { id, ttlSeconds }] = [handle.endsAt(), leftMsOf(handle), handle.lease]
     if (!isNearTtl(leftMs, renewsBelowSeconds ?? ttlSeconds) || warnedOf === endsAt || !handle.endsByItself()) return
     warnedOf = endsAt
     handle.holder.reporter.warn(
       `lease ${id} reaches its TTL in ${formatDuration(leftMs)}, which ends this command; ` +
         `add time with "leasehold extend ${id} --by DURATION"`,
     )
-  }, 1000).unref()
+  }
+}
+
+/**
+ * Warns while an extension can still let the command finish. The caller's heartbeats keep the lease current.
+ * @param renewsBelowSeconds the remaining time from which a watch renews the TTL. The warning comes only well after that
+ * @returns a function that ends the watch
+ */
+export const warnBeforeTtl = (handle: Timed, renewsBelowSeconds?: number): (() => void) => {
+  const timer = setInterval(ttlWarner(handle, renewsBelowSeconds), 1000).unref()
   return () => clearInterval(timer)
+}
+
+const rereadMs = 5000
+
+/**
+ * Like `warnBeforeTtl`, for a caller that sends no heartbeats. A TTL only grows, so the lease is reread only once the known TTL is near
+ * or past. If that read fails, the warning goes by the known TTL.
+ */
+export const warnReaderBeforeTtl = (handle: Timed): (() => void) => {
+  const warn = ttlWarner(handle)
+  const ended = new AbortController()
+  const check = async (): Promise<void> => {
+    const { lease, holder } = handle
+    const leftMs = leftMsOf(handle)
+    if (hasEnded(lease) || !handle.endsByItself() || (leftMs > 0 && !isNearTtl(leftMs, lease.ttlSeconds))) return
+    const options = { signal: ended.signal, deadlineMs: rereadMs }
+    const answer = await holder.client.get<{ lease: LeaseView }>(leasePath(lease.id), options).catch(() => null)
+    if (ended.signal.aborted || (answer !== null && hasEnded(answer.lease))) return
+    if (answer !== null) handle.lease = answer.lease
+    warn()
+  }
+  const intervalMs = Math.min(rereadMs, Math.max(1000, handle.lease.ttlSeconds * 100))
+  const timer = setInterval(() => void check(), intervalMs).unref()
+  return () => {
+    clearInterval(timer)
+    ended.abort()
+  }
 }

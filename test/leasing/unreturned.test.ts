@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { warnBeforeTtl } from '../../src/leasing/ttl-warning.ts'
+import { warnBeforeTtl, warnReaderBeforeTtl } from '../../src/leasing/ttl-warning.ts'
 import { fetchAdvice } from '../../src/leasing/unreturned.ts'
 
 const minute = 60_000
@@ -28,6 +28,38 @@ it('warns of a short TTL only after a watch could have renewed it', () => {
   expect(warn).not.toHaveBeenCalled()
   vi.advanceTimersByTime(1000)
   expect(warn).toHaveBeenCalledOnce()
+})
+
+const follow = () => {
+  const [warn, stored] = [vi.fn<() => void>(), { id: 'lh_0123456789ab', state: 'active', ttlSeconds: 3600 }]
+  const get = vi.fn<() => Promise<object>>(async () => ({ lease: { ...stored } }))
+  const holder = { reporter: { warn }, client: { get } }
+  const handle = { lease: { ...stored }, holder, endsAt: () => handle.lease.ttlSeconds * 1000, endsByItself: () => true }
+  warnReaderBeforeTtl(handle)
+  const at = async (minutes) => {
+    await vi.advanceTimersByTimeAsync(minutes * minute - Date.now())
+    return warn.mock.calls.length
+  }
+  return { stored, get, at }
+}
+
+it('warns a follower again after it has extended the lease, as advised', async () => {
+  const { stored, at } = follow()
+  expect([await at(49), await at(55)]).toEqual([0, 1])
+  stored.ttlSeconds *= 2
+  expect([await at(109), await at(111)]).toEqual([1, 2])
+})
+
+it('does not warn a follower of a TTL that was extended early', async () => {
+  const { stored, get, at } = follow()
+  stored.ttlSeconds *= 2
+  expect([await at(109), get.mock.calls.length, await at(111)]).toEqual([0, 1, 1])
+})
+
+it('warns a follower of the known TTL if the lease cannot be read', async () => {
+  const { get, at } = follow()
+  get.mockRejectedValue(new Error('no answer'))
+  expect([await at(49), await at(55)]).toEqual([0, 1])
 })
 
 const killed = { boxState: 'running', createdAt: '1969-12-31T10:00:00Z', expiresAt: '1969-12-31T23:00:00Z' }
