@@ -107,3 +107,16 @@ it('exits 1 if it leaves an unclaimed machine for a label that needs review', as
   await ok(`cleanup --overdue ${elsewhere}`)
   await ok(`cleanup --adopt-expired ${elsewhere}`)
 })
+
+it('says when a cleanup deletes a stopped machine that has lost its reuse name', async () => {
+  const { ok, json, pass, atCloud } = await onCloud()
+  const { id, cloudID, expiresAt } = await json('warmup --reuse dev')
+  atCloud((cloud) => cloud.stop(cloudID))
+  const [, at] = /any cleanup after (\S+) deletes it/.exec((await ok('warmup --reuse dev')).err)
+  expect(Date.parse(at) - Date.parse(expiresAt)).toBe(1000)
+  const reasonAfter = async (minutes) => {
+    await pass(minutes)
+    return (await json('cleanup --overdue')).decisions.find(({ leaseID }) => leaseID === id).reason
+  }
+  expect([await reasonAfter(25), await reasonAfter(6)]).toEqual(['not_expired', 'expired'])
+})

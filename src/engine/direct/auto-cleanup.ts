@@ -8,10 +8,12 @@ import { type AutoCleanup, type HoldRecord, isFirstReport, waitNotes } from '../
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { stayFor } from '../../model/lease/stay.ts'
+import { keepsFiles } from '../../model/lease/stopped.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { projectFor } from '../actor.ts'
 import { leaseFacts } from '../facts.ts'
+import type { Deletion } from '../leases/named-boxes.ts'
 import type { CreateInput } from '../leases/request.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
 import { dueFactsOf, readHolds, recordedFacts, useOf } from './due.ts'
@@ -147,15 +149,20 @@ export const markReported = async (runtime: DirectRuntime, leaseID: string): Pro
   })
 }
 
-/** Starts another wait for a box that has lost its reuse name. @returns when automatic cleanup may delete it, in ms; null if never */
-export const markReplaced = (runtime: DirectRuntime, leaseID: string, setting: AutoCleanup): Promise<number | null> =>
+/** Starts another wait for a box that has lost its reuse name. @returns null if it is kept, or `autoCleanup` is off */
+export const markReplaced = (runtime: DirectRuntime, leaseID: string, setting: AutoCleanup): Promise<Deletion | null> =>
   withClaim(runtime, leaseID, async (file) => {
     const read = file.read()
-    if (read.kind !== 'claim' || notesOf(read.claim).autoCleanup === undefined) return null
+    if (read.kind !== 'claim') return null
     const now = await runtime.context.store.now()
     const record = await loadRecord(runtime, leaseID)
+    if (!keepsFiles(record.lease)) {
+      const at = dueAt(await dueFactsOf(runtime, { ...record, claim: read.claim }), 'cleanup')
+      return at === Infinity ? null : { by: 'cleanup', at: Math.max(at, now) }
+    }
+    if (notesOf(read.claim).autoCleanup === undefined) return null
     const notes = { ...waitNotes(notesOf(read.claim), setting, record.lease), replacedAt: String(now) }
     const claim = file.write(read.claim, withNotes(read.claim, notes))
     const at = automaticAt(await dueFactsOf(runtime, { ...record, claim }))
-    return at === null ? null : Math.max(at, now)
+    return at === null ? null : { by: 'automatic', at: Math.max(at, now) }
   })

@@ -13,14 +13,20 @@ import { isRenewable, type LeasedBox, readStopped, restartAtCoordinator } from '
 /** The request's own timers, and whether it keeps the box. */
 export type Wanted = Renewal & { keep: boolean }
 
+/** From when, in ms, a box is deleted: automatically, or by the user's next `cleanup`. */
+export interface Deletion {
+  by: 'automatic' | 'cleanup'
+  at: number
+}
+
 /** A box that cannot be read is not dead. */
 export interface NamedBoxes {
   /** Renews nothing. */
   life(box: LeasedBox): Promise<Life>
   /** Starts the box if it has stopped, renews the lease, and extends it if it can. */
   renew(box: LeasedBox, renewal: Renewal, wanted: Wanted): Promise<Wake>
-  /** The box has lost its name. @returns when it is deleted, in ms; null if only the user deletes it */
-  leave(box: LeasedBox): Promise<number | null>
+  /** The box has lost its name. @returns null if only `stop` deletes it */
+  leave(box: LeasedBox): Promise<Deletion | null>
   /** A box that is marked keep never expires. */
   keepIsEndless: boolean
   /** Whether `renew` also accepts the lease after its expiry. */
@@ -67,6 +73,6 @@ export const namedAtCoordinator = (context: EngineContext, actor: Actor): NamedB
       }
       return stopped
     },
-    leave: ({ lease }) => Promise.resolve(lease.release_deletes === 0 ? null : lease.expires_at),
+    leave: ({ lease }) => Promise.resolve(lease.release_deletes === 0 ? null : { by: 'automatic', at: lease.expires_at }),
   }
 }

@@ -30,7 +30,7 @@ import type { Session, Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { driftOf } from './drift.ts'
-import { hasCode, type NamedBoxes } from './named-boxes.ts'
+import { type Deletion, hasCode, type NamedBoxes } from './named-boxes.ts'
 import { canCopyFrom, isRenewable, type LeasedBox } from './stopped.ts'
 
 export interface Reuse extends ReuseRequest {
@@ -218,15 +218,19 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
   return { kind: 'reused', row: reuse.keep ? { ...named.lease, keep: 1 } : named.lease, warnings, started }
 }
 
+const endText = (left: LeasedBox, deletion: Deletion | null): string => {
+  if (deletion === null) return `It stays until you delete it, as with ${deletionOf(left)}`
+  if (deletion.by === 'automatic') return `Unless it is held, it is deleted after ${iso(deletion.at)}`
+  return `Unless it is held, any cleanup after ${iso(deletion.at)} deletes it. It may be billed until then; ${deletionOf(left)} deletes it now`
+}
+
 /** Says what becomes of the box that has lost the name. */
 export const leaveNamed = async (context: EngineContext, { name, boxes }: Reuse, left: Left): Promise<string> => {
   const { id } = left.lease
   const opening = `${isTreeName(name) ? 'this work tree has' : `"${name}" is`} a new box. The earlier one, ${id},`
   if (left.why === undefined) return `${opening} has expired, which deletes a box unless it is held`
   // The new lease is committed, so this must not fail its request.
-  const until = await boxes.leave(left).catch(() => null)
+  const deletion = await boxes.leave(left).catch(() => null)
   const files = (await canCopyFrom(context, left)) ? ` ${copyAdvice(id)}.` : ''
-  const end =
-    until === null ? `It stays until you delete it, as with ${deletionOf(left)}` : `Unless it is held, it is deleted after ${iso(until)}`
-  return `${opening} was not reused: ${left.why}.${files} ${end}`
+  return `${opening} was not reused: ${left.why}.${files} ${endText(left, deletion)}`
 }
