@@ -78,7 +78,11 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     },
   ],
   'Operate:': [
-    { name: 'init', summary: 'Write a configuration file, repository defaults or an agent skill', load: () => import('./init.ts') },
+    {
+      name: 'init',
+      summary: 'Write a configuration file, repository defaults, an agent skill or a timer',
+      load: () => import('./init.ts'),
+    },
     { name: 'serve', summary: 'Run the coordinator', load: () => import('./serve/command.ts') },
     { name: 'doctor', summary: 'Check this machine, the coordinator and its providers', load: () => import('./doctor.ts') },
     { name: 'backend', summary: 'Add, change, test or remove backends', direct: true, load: () => import('./backend.ts') },

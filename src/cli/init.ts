@@ -17,7 +17,9 @@ import { packageFile } from '../lib/package.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .description('Write a commented configuration file, and beside it a JSON Schema for editors. An existing file is never overwritten.')
+    .description(
+      'Write a commented configuration file, and beside it a JSON Schema for editors. An existing configuration is never overwritten.',
+    )
     .argument('[file]', 'the configuration file (default: leasehold.yml); with --skill, a folder of skills')
     .option(
       '--repo',
@@ -37,6 +39,14 @@ export const define = (command: Command, cli: Cli): void => {
         'schemaOnly',
       ]),
     )
+    .addOption(
+      new Option(
+        '--timer',
+        'write a systemd user timer, or on macOS a launchd agent, that runs cleanup --overdue; installs nothing',
+      ).conflicts(['repo', 'provider', 'skill', 'schemaOnly']),
+    )
+    .option('--data <folder>', 'with --timer, the data folder')
+    .option('--config <file>', 'with --timer, the configuration file')
     .option('--schema-only', 'write only the schema, for example after an upgrade')
   examples(
     withJson(command),
@@ -46,8 +56,12 @@ export const define = (command: Command, cli: Cli): void => {
     'init --repo',
     'init --repo --provider docker',
     'init --skill',
+    'init --timer',
   )
-  act(command, (flags, name?: string) => (flags['skill'] ? installSkill : writeConfig)(cli, flags, name))
+  act(command, (flags, name?: string) => {
+    if (flags['timer']) return initTimer(cli, flags, name)
+    return (flags['skill'] ? installSkill : writeConfig)(cli, flags, name)
+  })
 }
 
 const exists = (file: string): boolean => lstatSync(file, { throwIfNoEntry: false }) !== undefined
@@ -63,6 +77,12 @@ const install = (content: string, file: string): void => {
   } catch (error) {
     throw new CliError(`could not write to ${dirname(file)}: ${messageOf(error)}. Choose a writable folder`)
   }
+}
+
+const initTimer = async (cli: Cli, flags: Flags, name: string | undefined): Promise<void> => {
+  if (name !== undefined) throw usageError('--timer takes no file: it writes into the data folder. Name a configuration file with --config')
+  const { writeTimer } = await import('./timer/write.ts')
+  await writeTimer(cli, flags, install)
 }
 
 /** The working directory's file replaces the user's own, and with it perhaps their coordinator. */

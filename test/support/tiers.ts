@@ -35,7 +35,7 @@ const releaseOnly = [
   'test/rehearsal/{accounts,aws,clouds,docker,faults,plain}.test.ts',
   'test/system/{aws,azure,azure-delete,daytona,docker,gcp,hetzner,runners}-kill.test.ts',
   'test/system/{aws,azure,gcp,hetzner,runners}-guest.test.ts',
-  'test/system/{aws-direct,aws-replicas,busy-engine,demo,direct-crowd,hosts,image,run-calls,setup,soak,unattended}.test.ts',
+  'test/system/{aws-direct,aws-replicas,busy-engine,demo,direct-crowd,hosts,image,run-calls,setup,soak,timer,unattended}.test.ts',
   'test/cli/boxes/{checkouts,parallel,process,tools}.test.ts',
   'test/cli/{gcp,hetzner}.test.ts',
   'test/system/{daytona,notifications,runners}.test.ts',

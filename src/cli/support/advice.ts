@@ -14,10 +14,10 @@ export interface AdviceFlags {
 const inBothModes =
   'run|warmup|ssh|cp|logs|kill|tunnel|stop|status|list|machines|heartbeat|extend|hold|freeze|explain|receipt|discard|doctor|cleanup|backend|admin removals'
 const withCoordinator = 'sweep|plans|findings|events|usage|fleet|project|token|notify|admin|swarm (?!validate)'
-const names = `${inBothModes}|${withCoordinator}|serve`
+const names = `${inBothModes}|${withCoordinator}|serve|init --timer`
 
 const flagsFor = (command: string, { direct, url, data, config }: AdviceFlags): string => {
-  const hasMode = / --(direct|url)\b|^leasehold (serve|admin simulate)/.test(command)
+  const hasMode = / --(direct|url)\b|^leasehold (serve|init|admin simulate)/.test(command)
   const values = { url: hasMode || direct || url === 'none' ? undefined : url, data, config }
   const words = Object.entries(values).flatMap(([name, value]) =>
     value && !command.includes(` --${name} `) ? ` --${name} ${shellWord(value)}` : [],

@@ -1,6 +1,7 @@
 /** The cloud machines and pods of direct mode in `status`, and their items in its review queue. */
 import type { Disposition } from '../reports/disposition.ts'
 import type { Price, ReviewItemView, ReviewQueueView } from '../wire/index.ts'
+import { timerAdvice } from './overdue.ts'
 
 export interface DirectMachineView {
   leaseID: string
@@ -33,7 +34,7 @@ const messageOf = (machine: DirectMachineView, directFlag: string): string => {
   const retain = `leasehold stop ${leaseID} --retain${isClaimedElsewhere ? ' --reclaim' : ''}${directFlag}`
   return hasResults
     ? `${expired} It has results that were not collected: to copy them first, run "${retain}", then "leasehold cp".`
-    : expired
+    : `${expired} ${timerAdvice}.`
 }
 
 /**
