@@ -80,6 +80,7 @@ const effects = [
     async ({ computer, line }) => expect((await computer.ok('findings --state open')).out).not.toContain(line.split(' ')[2]),
   ],
   [/^backend update/, ({ computer }) => computer.ok('warmup')],
+  [/^init --timer/, prints(/^Wrote .*\.timer\.$/m)],
   [/^warmup/, prints(/^id +lh_/)],
   [/^explain/, prints(/^(Result|Status):/m)],
   [/^(doctor|sweep)/, prints('boxes')],
