@@ -99,7 +99,7 @@ const simulated = [
   ['a failed deletion', [warm, fault('delete', 'error-before'), stop], { direct: 'stop', coordinator: 'status' }, cleared],
   ['a denied deletion', denied, 'explain stop', cleared],
   ['a failed cleanup', [...denied, 'cleanup'], { direct: 'admin' }],
-  ['an unfinished deletion', [...denied, 'status'], { direct: 'list stop' }, cleared],
+  ['an unfinished deletion', [...denied, 'status'], { direct: 'list stop cleanup cleanup' }, cleared],
   [
     'the machines of a coordinator',
     [warm, 'status'],
