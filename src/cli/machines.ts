@@ -150,17 +150,13 @@ export const define = (command: Command, cli: Cli): void => {
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
     const missing =
       flags.json || options.kind || options.owner || options.search ? [] : await leftOut(cli, session, { ...page, machines }, options)
-    const unfinished = rehearsalChecks(session.settings)
-    const none =
-      missing.length + unfinished.length + (page.warnings?.length ?? 0) > 0
-        ? 'this list has no running machines'
-        : 'no machines are running'
-    cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : none)
+    const none = isFiltered ? 'no running machine matches' : 'this list has no running machines'
+    cli.list(flags, machines, columnsOf(machines, cli.io.now()), none)
     if (!flags.json && machines.length > 0) {
       const { costs } = await client.get<{ costs: Costs }>('/v1/costs')
       cli.say(`${isFiltered ? `${machines.length} of ` : ''}${runningText(costs.running)}`)
     }
     for (const text of missing) cli.say(`not listed: ${text}`)
-    for (const { message, remedy } of unfinished) cli.warn(`${message}; ${remedy}`)
+    for (const { message, remedy } of rehearsalChecks(session.settings)) cli.warn(`${message}; ${remedy}`)
   })
 }

@@ -158,7 +158,7 @@ describe('the machines of a lost database', () => {
     expect((await cli.run('status')).out).toMatch(/^not counted +1 untracked resource that the last sweep saw/m)
     const { out, err } = await cli.run('machines')
     expect(out + err).toContain('not listed: 1 untracked resource')
-    expect(out + err).not.toContain('no machines are running')
+    expect(out + err).toContain('this list has no running machines')
   })
 
   it.each([
@@ -172,6 +172,31 @@ describe('the machines of a lost database', () => {
   ])('with %j put %i in the queue', async (tags, count) => {
     expect(await (await lost(tags)).queue()).toHaveLength(count)
   })
+})
+
+it('does not claim that no machine runs in an account that no sweep has listed', async () => {
+  const { run } = await cliOn(await simulated())
+  expect((await run('machines')).err).toContain('this list has no running machines')
+})
+
+it('queues a deletion that has waited an hour for its provider, unless it is held, until a coordinator has the provider', async () => {
+  const e = await simulated()
+  const cli = await cliOn(e)
+  const [waiting, held] = [await e.box(), await e.box()]
+  await holdLease(e, held.lease)
+  expect((await cli.run('list')).out.match(/ active( \(held\))? /g).toSorted()).toEqual([' active ', ' active (held) '])
+  const { providers } = e.engine.context
+  const provider = providers.get('simulated')
+  providers.delete('simulated')
+  for (const { lease } of [waiting, held]) await e.end(lease.id)
+  await e.pass(59, 59)
+  expect(await cli.queue()).toEqual([])
+  await e.pass(2, 2)
+  const message = expect.stringMatching(new RegExp(`${waiting.lease.slug} .*"simulated" is not loaded`))
+  expect(await cli.queue()).toMatchObject([{ code: 'removal-stuck', message }])
+  providers.set('simulated', provider)
+  await e.when(waiting.lease.id, ({ cleanup }) => cleanup.state === 'gone')
+  expect(await cli.queue()).toEqual([])
 })
 
 it('needs no review in a healthy account, with a new hold and a pool', async () => {

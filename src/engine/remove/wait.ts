@@ -2,7 +2,7 @@
 import { redact } from '../../lib/redact.ts'
 import { notVisibleYetText } from '../../model/provision/absence.ts'
 import { blockingHold } from '../../model/removal/blocks.ts'
-import { hasFailedLong, nextTryMs } from '../../model/removal/retry.ts'
+import { hasFailedLong, longFailingMs, nextTryMs } from '../../model/removal/retry.ts'
 import type { WaitStep } from '../../model/removal/steps.ts'
 import { appendEvents } from '../../store/events.ts'
 import { holdById } from '../../store/holds.ts'
@@ -56,6 +56,15 @@ const writeFailure = async (tx: Tx, pass: Pass, lease: LeaseRow | undefined, ste
   })
 }
 
+/** Another replica may have the provider, so a finding opens only after an hour, and not for a removal that would wait anyway. */
+const writeNoProvider = async (tx: Tx, { removal, facts }: Pass): Promise<void> => {
+  const why = missingProvider(removal.provider)
+  await writes.unlockRemoval(tx, removal.id, tx.now + outOfReachMs, why)
+  const isKept = facts.block !== null || removal.refusal === 'protected'
+  if (isKept || tx.now - removal.opened_at < longFailingMs) return
+  await reportOnInstance(tx, removal, 'removal-stuck', `the deletion of ${removal.name} is waiting, because ${why}`)
+}
+
 export const wait = async (pass: Pass, step: WaitStep): Promise<void> => {
   const { context, removal } = pass
   const unreachable = (why: string): void => context.log.debug({ removal: removal.id, why }, 'the account of a removal is unreachable')
@@ -69,11 +78,9 @@ export const wait = async (pass: Pass, step: WaitStep): Promise<void> => {
         if (removal.held_by !== by) await appendEvents(tx, [event(tx, 'removal.held', { by }, about(pass, lease))])
         await reportKept(tx, pass, row, lease, step.signs ?? [])
       })
-    case 'no-provider': {
-      const why = missingProvider(removal.provider)
-      unreachable(why)
-      return ifLocked(pass, (tx) => writes.unlockRemoval(tx, removal.id, tx.now + outOfReachMs, why))
-    }
+    case 'no-provider':
+      unreachable(missingProvider(removal.provider))
+      return withLease(pass, (tx) => writeNoProvider(tx, pass))
     case 'other-account':
       unreachable(step.why)
       await ifLocked(pass, (tx) => writes.markInOtherAccount(tx, removal, step, tx.now + outOfReachMs))
