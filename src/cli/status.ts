@@ -154,6 +154,7 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, m
   const now = Date.parse(status.now)
   // An older coordinator sends none of these.
   const { review, caps = [], notificationTroubles = [], applicationTroubles = [], failingBackends = [] } = status as Partial<StatusView>
+  const failures = failingBackends.length + applicationTroubles.length + status.troubles.length
   const fields = cli.fields([
     ...failingBackends.map(({ project, backend, work = 'reads', since, error }): [string, string] => [
       'failing',
@@ -174,7 +175,7 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, m
     ['removals', counts(status.counts.removals)],
     ['next', overview.next],
     ['open findings', status.counts.findings],
-    ['needs review', review ? reviewSummary(review) : status.forPerson.join(', ')],
+    ['needs review', review ? reviewSummary(review, failures) : status.forPerson.join(', ')],
     ...notificationTroubles.map((one): [string, string] => ['notifications', printable(`${one.target}: ${one.message}`)]),
     ...applicationTroubles.map(({ application, message }): [string, string] => [
       'failing',

@@ -57,6 +57,18 @@ it('queues a failed deletion, unless it is held', async () => {
   expect(await world.queue()).not.toContainEqual(expect.objectContaining({ target: lease.id }))
 })
 
+it('warns in doctor of the failing creates that status reports, until a create succeeds', async () => {
+  const world = await priced()
+  world.fault('create', 'denied', { count: 2 })
+  for (let round = 0; round < 2; round++) await world.run('warmup --provider simulated')
+  expect((await world.run('status')).out).toMatch(/^failing +creates of backend default\/sim.*leasehold doctor/)
+  const warning = /^warning +backend health .*permission .* is missing/m
+  expect(await world.run('doctor --provider simulated')).toMatchObject({ status: 0, out: expect.stringMatching(warning) })
+  expect((await world.run('doctor --provider process')).out).not.toMatch(warning)
+  await world.warmup()
+  expect((await world.run('doctor --provider simulated')).out).not.toMatch(warning)
+})
+
 it('reports the duplicate that a failed create left while listings lagged, and deletes nothing', async () => {
   const world = await priced()
   skipDirectWaits()

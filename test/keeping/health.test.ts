@@ -34,6 +34,7 @@ describe('creates', () => {
     expect(await failing(e)).toEqual([])
     await e.lease()
     expect((await cli.run('status')).out).toMatch(/^failing +creates of backend default\/cloud, first failure .*permission .* is missing/)
+    expect((await cli.run('status')).out).toMatch(/^needs review +no findings, but 1 failure to check$/m)
     expect(await cli.run('doctor')).toMatchObject({ status: 1, out: expect.stringContaining('creates have been failing since') })
     expect(await cli.scrape()).toContain('leasehold_backend_failing{project="default",backend="cloud",work="creates"} 1')
     await createProject(e.engine.context, root, 'other')

@@ -117,11 +117,16 @@ withGateway('daytona', () => {
     expect(daytona.sandboxes.size).toBe(1)
   })
 
-  it('does not call a hidden sandbox deleted, in backend test or stop', async () => {
+  it('does not call a hidden sandbox deleted, in backend test, run or stop', async () => {
     await setUp('direct')
     daytona.deletionsFail = true
     const tested = await box.cli(['backend', 'test', 'daytona', '--yes'])
     expect(tested).toMatchObject({ status: 1, out: expect.stringMatching(/^failed +delete.*hidden.*the runner is unreachable/m) })
+    const ran = await box.cli(['run', '--provider', 'daytona', '--', 'true'])
+    expect(ran).toMatchObject({
+      status: 0,
+      err: expect.stringMatching(/hid the box .* instead of deleting it: .*the runner is unreachable/),
+    })
     await warmUp()
     const stopped = await box.cli(['stop', id])
     expect(stopped).toMatchObject({ status: 0, out: expect.stringContaining('hid its box'), err: expect.stringContaining('unreachable') })

@@ -5,8 +5,9 @@ import { adoptionPreview } from '../../model/reports/review.ts'
 import type { ReviewQueueView } from '../../model/wire/status.ts'
 import { printable } from './text.ts'
 
-export const reviewSummary = ({ findings, resources, oldestAgeSeconds }: ReviewQueueView): string => {
-  if (findings === 0) return 'nothing'
+/** @param failures how many failures `status` reports beside the queue; an empty queue is then no all-clear */
+export const reviewSummary = ({ findings, resources, oldestAgeSeconds }: ReviewQueueView, failures = 0): string => {
+  if (findings === 0) return failures === 0 ? 'nothing' : `no findings, but ${counted(failures, 'failure')} to check`
   const about = resources === findings ? '' : ` about ${counted(resources, 'resource')}`
   return `${counted(findings, 'finding')}${about}, the oldest for ${briefDuration(oldestAgeSeconds * 1000)}`
 }

@@ -6,7 +6,8 @@ import type { DoctorCheck } from '../../model/wire/index.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerNamed } from '../admin/backends/backends.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
-import { checkAccount, checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/health/doctor.ts'
+import { checkAccount, checkFreezes, checkInstallation, checkProvider, checkRemovals, healthCheck } from '../admin/health/doctor.ts'
+import { failingBackends } from '../admin/health/failing-backends.ts'
 import { expiredBoxes, isClaimedElsewhere } from './auto-cleanup.ts'
 import { placesOf, type DirectPlace } from './backends.ts'
 import { cleanupDirect } from './cleanup.ts'
@@ -40,13 +41,23 @@ const checkBackend = async ({ context }: DirectRuntime, place: DirectPlace): Pro
   return [credentials, ...changed, ...checks.filter((check) => !repeats(check, credentials))]
 }
 
+/** Only a create clears a failure. An error would therefore block a script that runs `doctor` before each lease, so these are warnings. */
+const checkHealth = async ({ context }: DirectRuntime, places: readonly DirectPlace[]): Promise<DoctorCheck[]> => {
+  const now = await context.store.now()
+  const failing = await context.store.read((session) => failingBackends(session, context, defaultProject, now))
+  return failing
+    .filter(({ backend }) => places.some(({ name }) => name === backend))
+    .map((one): DoctorCheck => Object.assign(healthCheck(one), { level: 'warning' }))
+}
+
 /**
  * @param provider only this one, even if it was never used from here
  * @throws LeaseholdError bad_request for an unknown provider
  */
 export const doctorDirect = async (runtime: DirectRuntime, provider: string | undefined): Promise<DoctorCheck[]> => {
   const { context, actor } = runtime
-  const backends = await Promise.all((await placesOf(runtime, provider)).map((place) => checkBackend(runtime, place)))
+  const places = await placesOf(runtime, provider)
+  const backends = await Promise.all(places.map((place) => checkBackend(runtime, place)))
   const report = await cleanupDirect(runtime, { mode: 'report', provider, waitMs: 0, confirmed: [] })
   // The report names a failed read. A box may wait then, so no advice names cleanup.
   const mayWait = (await expiredBoxes(runtime, 0).catch(() => null))?.waiting.length !== 0
@@ -65,5 +76,5 @@ export const doctorDirect = async (runtime: DirectRuntime, provider: string | un
   const signIns = backends.flat().filter(({ name }) => /: (?:credentials|account|engine)$/.test(name))
   const checks = directChecks(report, { stopOf, mayWait })
   const boxes = checks.filter((check) => check.name !== 'inventory' || !signIns.some((signIn) => repeats(check, signIn)))
-  return [...backends.flat(), ...boxes, ...records]
+  return [...backends.flat(), ...(await checkHealth(runtime, places)), ...boxes, ...records]
 }

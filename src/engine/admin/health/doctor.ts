@@ -8,7 +8,7 @@ import { accountChangedRemedy, accountChangedText } from '../../../model/account
 import { stuckAfter } from '../../../model/removal/retry.ts'
 import { comparePlaces, type Place } from '../../../model/installation/place.ts'
 import { circuitText } from '../../../model/sweep/index.ts'
-import type { DoctorCheck, NotificationTroubleView, TroubleView } from '../../../model/wire/index.ts'
+import type { DoctorCheck, FailingBackendView, NotificationTroubleView, TroubleView } from '../../../model/wire/index.ts'
 import type { Config, ScopeOutcome } from '../../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../../store/backends.ts'
 import { readInstallation } from '../../../store/installation.ts'
@@ -221,13 +221,12 @@ const checkSweeps = async (session: Session, context: EngineContext, actor: Acto
       return ok(`${one.provider}: sweep mode`, `${one.mode} (${one.origin})${one.mode === 'off' ? '' : `, every ${every}`}: ${effect}`)
     })
 
-const checkHealth = async (session: Session, context: EngineContext, actor: Actor, now: number): Promise<DoctorCheck[]> =>
-  (await failingBackends(session, context, actor.project, now)).map(({ project, backend, work, since, error }) => ({
-    name: 'backend health',
-    level: 'error',
-    message: `backend ${project}/${backend}: ${work} have been failing since ${since}: ${error}`,
-    remedy: `fix the cause; the next ${work === 'creates' ? 'create that succeeds' : 'complete listing, as by "leasehold sweep",'} clears this`,
-  }))
+export const healthCheck = ({ project, backend, work, since, error }: FailingBackendView): DoctorCheck => ({
+  name: 'backend health',
+  level: 'error',
+  message: `backend ${project}/${backend}: ${work} have been failing since ${since}: ${error}`,
+  remedy: `fix the cause; the next ${work === 'creates' ? 'create that succeeds' : 'complete listing, as by "leasehold sweep",'} clears this`,
+})
 
 const checkCircuits = async (session: Session, actor: Actor, now: number): Promise<DoctorCheck[]> =>
   (await visibleCircuits(session, actor, now)).map((one) => ({
@@ -304,7 +303,7 @@ export const runDoctor = async (
     return {
       backends: await listBackends(session, actor.project),
       checks: [
-        ...(await checkHealth(session, context, actor, now)),
+        ...(await failingBackends(session, context, actor.project, now)).map(healthCheck),
         await checkClocks(session, now, context.replicaId),
         ...(await checkReplicas(session, now, actor.project)),
         ...(await checkSweeps(session, context, actor)),
