@@ -14,7 +14,7 @@ const reasons = {
 
 export interface Repair {
   cause: keyof typeof reasons
-  /** Set if Swarm paused the update to `image`, and a replica that it reached is still down. */
+  /** Set if Swarm paused the update to `image`, and a replica that it reached is still down or the cause is unknown. */
   stalled?: { image: string; why: string }
 }
 /** By service name. */
@@ -25,17 +25,27 @@ const pullError = /no such image|pull access denied|failed to resolve reference/
 const failedToPull = (service: LiveObject, task: LiveTask): boolean =>
   task.state === 'rejected' && pullError.test(task.message) && imageOf({ TaskTemplate: task.spec }) === imageOf(service.Spec)
 
-/** Any write resumes a paused update, which stops the next old replica. That is safe only once the replicas that it reached run. */
-const pullRepair = (service: LiveObject, tasks: readonly LiveTask[]): Repair => {
-  const { openFailure } = summarizeTasks(service, tasks, roleOf(service.Spec))
-  if (service.UpdateStatus?.State !== 'paused' || openFailure === undefined) return { cause: 'pull' }
+/**
+ * Any write resumes a paused update, which stops the next old replica. That is safe only once the replicas that it reached run, and a
+ * failed pull is known to be the cause. With a low `--task-history-limit`, Swarm drops the task that shows the cause.
+ */
+const pullRepair = (service: LiveObject, tasks: readonly LiveTask[]): Repair | null => {
+  const isPaused = service.UpdateStatus?.State === 'paused'
+  const hasFailedPull = tasks.some((task) => failedToPull(service, task))
+  if (!isPaused) return hasFailedPull ? { cause: 'pull' } : null
+  const { openFailure, failures, exits, halted } = summarizeTasks(service, tasks, roleOf(service.Spec))
   const force = `"docker service update --force --with-registry-auth ${nameIn(service.Spec)}"`
-  const why = [
+  const stall = (...clauses: string[]): Repair => ({ cause: 'pull', stalled: { image: imageOf(service.Spec), why: clauses.join('; ') } })
+  if (!hasFailedPull) {
+    if (!halted || failures.length > 0 || exits.length > 0) return null
+    return stall('the update stays paused, and Swarm no longer lists the task that failed', `once the new spec can start, run ${force}`)
+  }
+  if (openFailure === undefined) return { cause: 'pull' }
+  return stall(
     `the update stays paused, because a replica still fails (${openFailure.message})`,
     'fix that, and apply again once the replica runs',
     `if Swarm no longer retries it (max_attempts) or its registry token has expired, run ${force} once the pull works`,
-  ].join('; ')
-  return { cause: 'pull', stalled: { image: imageOf(service.Spec), why } }
+  )
 }
 
 /**
@@ -57,8 +67,10 @@ export const repairsOf = (plan: ReleasePlan, swarm: Observed, tasksOf: (serviceI
     if (hasDeadReference(service, swarm)) repairs.set(name, { cause: action === 'rolled-back' ? 'rollback' : 'reference' })
     else if (action === 'rolled-back' && (service.UpdateStatus?.State === 'rollback_paused' || isDegraded()))
       repairs.set(name, { cause: 'rollback' })
-    else if (tasks.ok && tasks.list.some((task) => failedToPull(service, task)) && isDegraded())
-      repairs.set(name, pullRepair(service, tasks.list))
+    else if (tasks.ok) {
+      const repair = pullRepair(service, tasks.list)
+      if (repair !== null && isDegraded()) repairs.set(name, repair)
+    }
   }
   return repairs
 }

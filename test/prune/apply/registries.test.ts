@@ -244,6 +244,17 @@ describe('an update that a failed pull has paused', () => {
     expect(await w.repair()).toMatchObject({ wrote: [{ name: 'web_app' }], stalled: [] })
   })
 
+  it.each([
+    ['its replica retries', [{ state: 'preparing' }, old, old], 1],
+    ['its replica runs', [{}, old, old], 1],
+    ['every replica was updated since', [{}, {}, {}], 0],
+    ['a listed crash explains the pause', [{ state: 'failed', desiredState: 'shutdown' }, old, old], 0],
+  ])('is reported only if unexplained, when no rejected task is listed and %s', async (_, tasks, count) => {
+    const w = await paused({ replicas: 3 }, tasks)
+    const forgotten = mentions('no longer lists', '"docker service update --force --with-registry-auth web_app"')
+    expect(await w.repair()).toMatchObject({ kind: 'unchanged', wrote: [], stalled: Array(count).fill(forgotten) })
+  })
+
   it('fails a manual apply but no automated sync, and shows in the status and the plan', { timeout: 60_000 }, async () => {
     const w = await pruneWorld({ apps: [] })
     w.repo.commit({ 'shop.releases.yaml': releaseFile({ web: {} }), 'web.yml': stack(2, { replicas: 3 }).compose })
