@@ -75,6 +75,17 @@ export const repairsOf = (plan: ReleasePlan, swarm: Observed, tasksOf: (serviceI
   return repairs
 }
 
+/** A warning for each changed service whose update a failed pull has paused, because any write resumes that update. */
+export const resumeWarnings = (plan: ReleasePlan, { services }: Observed, tasksOf: (serviceIds: string[]) => Listing<LiveTask>): string[] =>
+  plan.entries.flatMap(({ kind, name, action, id }) => {
+    const service = kind === 'service' && action === 'update' && services.ok ? services.list.find(({ ID }) => ID === id) : undefined
+    const tasks = service && tasksOf([service.ID])
+    if (!service || !tasks?.ok || pullRepair(service, tasks.list)?.stalled === undefined) return []
+    return [
+      `service ${name}: this change resumes its paused update, and stops another old replica; apply it only if the new spec can start`,
+    ]
+  })
+
 /** Turns each of these services into an update. */
 export const withRepairs = (plan: ReleasePlan, repairs: Repairs): ReleasePlan => ({
   ...plan,

@@ -9,6 +9,7 @@ import type { Versionable } from '../../model/prune/swarm/types.ts'
 import type { Observation } from './observe.ts'
 import { declaredBy, isRecorded, situationOf, type PlanInput, type Situation } from './situation.ts'
 import { whyRefused } from './why-refused.ts'
+import { resumeWarnings } from '../../model/prune/repair.ts'
 
 export type { PlanInput }
 
@@ -37,6 +38,7 @@ export interface PlannedRelease {
   unclaimed: boolean
   /** Doubts about its records, and what could not be compared. */
   notes: string[]
+  warnings: string[]
 }
 
 export const planFor = (observation: Observation, input: PlanInput): PlannedRelease => {
@@ -57,6 +59,7 @@ export const planFor = (observation: Observation, input: PlanInput): PlannedRele
     broken: situation.repairs.size > 0,
     refusals: whyRefused(situation, input),
     unclaimed: records?.revisions.length ? declaredButUnclaimed(records.stamp, isRecorded(situation) === 'whole') : false,
+    warnings: resumeWarnings(plan, observed, observation.releases.tasksOf),
     notes: [
       ...(records?.doubts.map((doubt) => doubt.why) ?? []),
       // Objects that could not be compared completely, and stalled updates.

@@ -151,7 +151,7 @@ const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { 
     ...(planned.unclaimed ? [unclaimedNote(application.name, entry.name)] : []),
     ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
     ...writers.warnings.map((text): Note => ({ code: 'warning', topic: 'volume', text })),
-    ...[...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
+    ...[...planned.warnings, ...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
   ]
   const objects = withVersions(draft.objects, signer.digest, ({ kind, base }) =>
     planned.versioned.some((each) => each.kind === kind && each.base === base),
