@@ -32,7 +32,7 @@ const quickOnLinux = ['test/leasing/handle.test.ts', 'test/system/strangers.test
 
 const releaseOnly = [
   'test/chaos/chaos.test.ts',
-  'test/rehearsal/{accounts,aws,clouds,docker,faults,plain}.test.ts',
+  'test/rehearsal/{accounts,aws,clouds,docker,faults,lagging,plain}.test.ts',
   'test/system/{aws,azure,azure-delete,daytona,docker,gcp,hetzner,runners}-kill.test.ts',
   'test/system/{aws,azure,gcp,hetzner,runners}-guest.test.ts',
   'test/system/{aws-direct,aws-replicas,busy-engine,demo,direct-crowd,hosts,image,run-calls,setup,soak,timer,unattended}.test.ts',

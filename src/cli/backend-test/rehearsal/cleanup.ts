@@ -63,9 +63,9 @@ const readRemains = async (rehearsal: Rehearsal, account: Account, { removals, o
     const ref = attempt?.ref ?? seen.find(({ resource }) => isPart(resource))?.tags.ref
     // Without a removal, only a sweep can delete the part.
     const needsListing = !removals.some((removal) => removal.ref === ref)
-    // A finished removal has verified the absence itself.
-    const countsFrom =
-      attempt && !needsListing ? absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, visibilitySeconds) : 0
+    // The attempt becomes absent once a removal has verified that. The orphan's removal was closed without verifying it.
+    const isUnverified = attempt !== undefined && attempt.outcome !== 'absent'
+    const countsFrom = isUnverified ? absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, visibilitySeconds) : 0
     const state = await account.stateOf(part, countsFrom > now ? countsFrom : null)
     const obstacles = [...state.obstacles, ...ofGroups.filter((one) => one.ref === ref), ...(needsListing ? ofListing : [])]
     const byHand = account.provider.manualRemoval?.(part, account.config)
