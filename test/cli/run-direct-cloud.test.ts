@@ -1,7 +1,10 @@
 /** `run` without a coordinator, on fake clouds. The command runs on this machine in place of the box. */
 import { spawn } from 'node:child_process'
+import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { awsCli, newAwsAccount, withAws } from '../support/aws/suite.ts'
+import { ageLeases } from '../support/databases.ts'
 import { addBackend } from '../support/guest/cloud.ts'
 import { startHetzner } from '../support/hetzner/server.ts'
 import { sandbox } from './run-cli.ts'
@@ -13,7 +16,8 @@ const world = (env = {}, login = async () => null) => {
   const spawnInBox = (_access, [program, ...words], { stdio, cwd }) =>
     spawn(program, words, { cwd, stdio: stdio === 'pipe' ? stdio : 'ignore' })
   const door = async () => ({ login, spawnInBox })
-  return (line) => box.run(typeof line === 'string' ? line.split(' ') : line, { door, now: Date.now })
+  const run = (line) => box.run(typeof line === 'string' ? line.split(' ') : line, { door, now: Date.now })
+  return Object.assign(run, { data: box.data })
 }
 
 it('says that an unguarded box is billed until stop, and writes its labels twice in a later run', async () => {
@@ -65,5 +69,30 @@ withAws('aws', () => {
     expect([status, err]).toEqual([125, expect.stringMatching(/cannot enter .* is gone, and Leasehold did not delete it.*\n$/)])
     expect(err.match(/is gone/g)).toHaveLength(1)
     expect(JSON.parse((await run('list --all --json')).out)).toMatchObject([{ state: 'failed', cleanup: { state: 'gone' } }])
+  })
+
+  it.each([
+    ['after', 'logs job', 'cleanup'],
+    ['after', 'logs job --follow', 'stop job'],
+    ['before', 'logs job', 'cleanup'],
+  ])('gives the cause of an instance that was terminated %s its TTL: %s, then %s', async (when, logs, remedy) => {
+    const proxy = await newAwsAccount()
+    onTestFinished(() => proxy.stop())
+    const run = world(proxy.env, async () => ({ why: 'no answer', retry: true }))
+    await run(addBackend('aws', { batchMilliseconds: 0 }))
+    const { cloudID } = JSON.parse((await run('warmup --provider aws --slug job --ttl 10m --json')).out)
+    using database = new DatabaseSync(join(run.data, 'direct/leasehold.db'))
+    if (when === 'after') database.exec(ageLeases(15 * 60_000))
+    await awsCli(proxy, 'ec2', 'terminate-instances', '--instance-ids', cloudID)
+    const cause = when === 'after' ? 'it expired when it reached its TTL' : 'cause unknown'
+
+    expect(await run(logs)).toMatchObject({ status: 125, err: expect.stringContaining(cause) })
+    expect((await run('status job')).out).toContain(cause)
+    expect((await run('explain job')).out.includes('it expired')).toBe(when === 'after')
+    expect(/open findings +0\nneeds review +nothing/.test((await run('status')).out)).toBe(when === 'after')
+    expect(await run(remedy)).toMatchObject({ status: 0 })
+    expect((await run('receipt job')).out).toContain(cause)
+    expect(JSON.parse((await run('list --all --json')).out)).toMatchObject([{ cleanup: { state: 'gone' } }])
+    expect(await awsCli(proxy, 'ec2', 'describe-key-pairs', '--query', 'KeyPairs')).toEqual([])
   })
 })
