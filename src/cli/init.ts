@@ -60,6 +60,8 @@ export const define = (command: Command, cli: Cli): void => {
   )
   act(command, (flags, name?: string) => {
     if (flags['timer']) return initTimer(cli, flags, name)
+    if (flags.data ?? flags.config)
+      throw usageError('--data and --config need --timer. To choose the file to write, run "leasehold init FILE"')
     return (flags['skill'] ? installSkill : writeConfig)(cli, flags, name)
   })
 }

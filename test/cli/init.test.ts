@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Ajv } from 'ajv'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -42,6 +42,11 @@ it.each(['{ provider: simulatd }', '{ provider: simulated, config: { pagesize: 5
 it('points to --repo unless a file is named', async () => {
   expect((await box.run(['init'])).err).toContain('"leasehold init --repo"')
   expect(await box.run(['init', 'server.yml'])).toMatchObject({ status: 0, err: '' })
+})
+
+it.each(['--config', '--data'])('refuses %s without --timer, instead of writing another file', async (flag) => {
+  expect(await box.run(['init', flag, 'other'])).toMatchObject({ status: 2, err: expect.stringContaining('"leasehold init FILE"') })
+  expect(existsSync(file)).toBe(false)
 })
 
 it('never overwrites a configuration', async () => {
