@@ -67,6 +67,31 @@ it.each(['running', 'stopped'])('keeps a %s machine whose owner follows its advi
   expect(await left()).toBe(0)
 })
 
+it.each([
+  ['before', 0],
+  ['after', 1],
+])('if the output is read %s the first report, leaves %i machines for the day', async (when, count) => {
+  const { ok, pass, claims, withOutput, left } = await onCloud()
+  const { id } = await withOutput()
+  await pass(40)
+  if (when === 'after') await ok('cleanup --overdue')
+  detachedRecord(claims.privateFiles(id).folder).write({ id: 'one', state: 'read' })
+  await ok('cleanup --overdue')
+  expect(await left()).toBe(count)
+  await pass(day + 5)
+  await ok('cleanup --overdue')
+  expect(await left()).toBe(0)
+})
+
+it('tells a late caller how to keep a machine that waits for its results', async () => {
+  const { cli, ok, pass, follow, withOutput, left } = await onCloud()
+  const { id } = await withOutput()
+  await pass(40)
+  expect(await follow(await cli(`heartbeat ${id}`, 'b'), 'b')).toBe('stop')
+  await ok('cleanup')
+  expect(await left()).toBe(1)
+})
+
 it('does not wait for the results of a machine that has ended', async () => {
   const { cli, pass, withOutput, atCloud } = await onCloud()
   const { cloudID } = await withOutput()

@@ -23,6 +23,8 @@ import { finish, orderExpiry } from './end.ts'
 import { deletionBlock, loadRecord, requireClaim, type LeaseRecord } from './record.ts'
 import { deleteLeftovers } from './run-steps.ts'
 import { viewDirect } from './view.ts'
+import { stopCommand } from '../../model/direct/overdue.ts'
+import { isClaimedElsewhere } from './auto-cleanup.ts'
 import { withCause } from '../../model/removal/steps.ts'
 
 export interface DirectHeartbeat extends Touch {
@@ -88,7 +90,10 @@ const endExpired = async (
   }
   const next = canWake(lease, { hasName: lease.reuse_key !== null }) ? `. ${wakeAdvice}` : '; create a new lease'
   const files = (await canCopyFrom(runtime.context, record)) ? `. ${copyAdvice(lease.id)}` : ''
-  return new LeaseholdError('lease_expired', `cannot renew ${lease.id}: ${why}${next}${files}`)
+  const canRetain = !box.keepsFiles && !hasGuardEnded && end === 'leave'
+  const stop = stopCommand([{ leaseID: lease.id, isClaimedElsewhere: isClaimedElsewhere(runtime, lease.id) }])
+  const retain = canRetain ? `. To keep its machine and reach its files, run "${stop} --retain"` : ''
+  return new LeaseholdError('lease_expired', `cannot renew ${lease.id}: ${why}${next}${files}${retain}`)
 }
 
 /**

@@ -37,10 +37,13 @@ export interface ResultsWait {
 export const waitForResults = (verdict: CleanupVerdict, machine: ExpiredMachine, nowMs: number): ResultsWait | null => {
   const { claim, expiredAt, isBeingDeleted, stays, price, guard, isClaimedElsewhere } = machine
   const isExpiry = verdict.action === 'delete' && verdict.reason in directReasons
-  const [reason] = reasonsFor('scheduled', stays)
-  if (!isExpiry || isBeingDeleted || reason === undefined || !hasFiles(machine)) return null
   const noted = Number(notesOf(claim).reportedAt ?? -Infinity)
-  const reportedAt = noted >= Math.min(expiredAt, nowMs) ? noted : nowMs
+  const wasReported = noted >= Math.min(expiredAt, nowMs)
+  // Reading the output does not shorten a deadline that was printed, because the job's files may still be uncollected.
+  const readOutput = wasReported ? stays.find((stay) => stay.reason === 'output')?.reason : undefined
+  const reason = reasonsFor('scheduled', stays)[0] ?? readOutput
+  if (!isExpiry || isBeingDeleted || reason === undefined || !hasFiles(machine)) return null
+  const reportedAt = wasReported ? noted : nowMs
   if (reportedAt + dayMs <= nowMs) return null
   const waitsUntil = iso(reportedAt + dayMs)
   const sooner = guard?.kind === 'armed' ? ', unless its guard ends it first' : ''
