@@ -65,8 +65,8 @@ eachStore('orphan cleanup by mode', (open) => {
     for (let i = 0; i < 4; i++) {
       const view = await one.sweep(graceSeconds)
       expect(new Set(view.cells.map((cell) => cell.state))).toEqual(new Set([state]))
-      // A listing without a single page has failed. A denied listing is a known gap, not a failure.
-      expect(view.outcome === 'failed').toBe(state === 'partial')
+      // A sweep that lists nothing has failed, also if every listing was denied.
+      expect(view.outcome).toBe('failed')
     }
     // Such a listing marks nothing as missing, resolves nothing and deletes nothing.
     expect((await one.open()).filter((row) => row.code !== 'denied-kind').map((row) => row.code)).toEqual(['orphan'])
