@@ -67,6 +67,19 @@ describe('an orphan in delete mode', () => {
     expect((await cli.run('sweep --dry-run')).out).not.toMatch(/needs? review/i)
   })
 
+  it('is listed by a sweep beside 500 later findings that need no review', async () => {
+    const { e, cli } = await open((box) => box.labelMachine('autoShutdown', 'false'))
+    await e.engine.context.store.write(async ({ db }) => {
+      const row = await db.selectFrom('findings').selectAll().executeTakeFirstOrThrow()
+      const later = { ...row, code: 'not-seen', last_seen_at: row.last_seen_at + 1 }
+      for (let at = 0; at < 500; at += 1) {
+        const copy = { ...later, id: `${row.id}${at}`, target_id: `${row.target_id}${at}` }
+        await db.insertInto('findings').values(copy).execute()
+      }
+    })
+    expect((await cli.run('sweep --dry-run')).out).toMatch(/NEEDS REVIEW.*\nprotected .*\n1 finding needs manual review/)
+  })
+
   it('leaves the queue under the hold that explain names', async () => {
     const { e, box, cli } = await open((one) => one.labelMachine('autoShutdown', 'false'))
     expect(await cli.run(stepIn(await explained(cli), 'hold add'))).toMatchObject({ status: 0 })

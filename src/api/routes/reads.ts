@@ -7,6 +7,7 @@ import { getFinding } from '../../engine/admin/sweeps/findings.ts'
 import { withOrphanForecasts } from '../../engine/explain/list-forecasts.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { dispositions } from '../../model/reports/disposition.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import { byId, waitSeconds } from '../schemas/admin.ts'
 import {
@@ -14,6 +15,7 @@ import {
   closed,
   countUnknown,
   defaultLimit,
+  described,
   expected,
   flag,
   limit,
@@ -115,6 +117,7 @@ export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
         tags,
         querystring: closed({
           state: may(oneOf(['open', 'resolved'])),
+          disposition: may(described(oneOf([...dispositions]), 'Only the open findings with this disposition.')),
           ...findingFilters,
           ...reportFilters,
           project,

@@ -3,6 +3,7 @@ import { Machine } from './leases.ts'
 import { Type } from 'typebox'
 import { leaseStates, roles, type ErrorAnswer as ErrorView } from '../../model/wire/index.ts'
 import { errorCodes } from '../../model/errors.ts'
+import { dispositions } from '../../model/reports/disposition.ts'
 import { money, price } from './cost.ts'
 import { Forecast } from './forecast.ts'
 import {
@@ -142,12 +143,7 @@ export const Finding = component(
     timesSeen: whole(),
     resolvedAt: timeOrNull(),
     review: Review,
-    disposition: may(
-      described(
-        oneOf(['in-use', 'scheduled', 'kept', 'review']),
-        'Of an open finding: what accounts for its resources. `review`: nothing does.',
-      ),
-    ),
+    disposition: may(described(oneOf([...dispositions]), 'Of an open finding: what accounts for its resources. `review`: nothing does.')),
     forecast: may(described(ref(Forecast), 'Only in a list with `forecast=true`, for open `orphan` and `protected` findings.')),
     unknown: unknowns(),
   },

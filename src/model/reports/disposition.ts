@@ -9,7 +9,8 @@ import type { SweepMode } from '../settings/sweep.ts'
 import { keepsRestarting } from '../sweep/restarts.ts'
 import type { VerdictReason } from '../sweep/verdict-reasons.ts'
 
-export type Disposition = 'in-use' | 'scheduled' | 'kept' | 'review'
+export const dispositions = ['in-use', 'scheduled', 'kept', 'review'] as const
+export type Disposition = (typeof dispositions)[number]
 
 /** A group that a sweep classified. */
 interface Group {

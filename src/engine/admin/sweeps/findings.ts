@@ -4,6 +4,7 @@ import { storedPrice } from '../../../model/cost.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { eligibleAt } from '../../../model/sweep/quarantine.ts'
 import type { FindingView } from '../../../model/wire/index.ts'
+import type { Disposition } from '../../../model/reports/disposition.ts'
 import { shownBy, type ReportFilter, type Shown } from '../../../model/reports/filter.ts'
 import { readEvidence, readEvidenceOf } from '../../../model/findings/evidence.ts'
 import { rowsIn } from '../../../store/bulk.ts'
@@ -27,6 +28,8 @@ const quarantineView = (context: EngineContext, row: FindingRow): FindingView['q
   return { since: iso(firstSeenAt), timesSeen, lastSeenAt: iso(lastSeenAt), eligibleAt: iso(eligibleAt(quarantine, grace)) }
 }
 
+const isOpen = (row: FindingRow): boolean => row.state === 'open' && row.dismissed_at === null
+
 const viewOf = (context: EngineContext, row: FindingRow, price: FindingView['price']): FindingView => ({
   id: row.id,
   code: row.code,
@@ -48,7 +51,7 @@ const viewOf = (context: EngineContext, row: FindingRow, price: FindingView['pri
     row.reviewed_by === null
       ? null
       : { action: row.dismissed_at === null ? 'resolve' : 'dismiss', by: row.reviewed_by, reason: row.review_reason ?? '' },
-  ...(row.state === 'open' && row.dismissed_at === null ? { disposition: dispositionOfRow(context, row) } : {}),
+  ...(isOpen(row) ? { disposition: dispositionOfRow(context, row) } : {}),
 })
 
 const pricedAttempt = (row: FindingRow): string | null =>
@@ -87,18 +90,27 @@ export interface FindingsInput extends ReportFilter {
   code?: string[]
   backend?: string
   project?: string
+  disposition?: Disposition
   limit: number
 }
 
 const pageSize = 500
 
 /** Filters in memory, page by page, because the filtered facts are in the evidence and not in columns. */
-const fitting = async (session: Session, filter: FindingFilter, asked: ReportFilter): Promise<{ row: FindingRow; shown: Shown }[]> => {
+const fitting = async (
+  context: EngineContext,
+  session: Session,
+  filter: FindingFilter,
+  asked: FindingsInput,
+): Promise<{ row: FindingRow; shown: Shown }[]> => {
   const found: { row: FindingRow; shown: Shown }[] = []
   for (let after: FindingRow | null = null; ;) {
     const rows: FindingRow[] = await list(session, { ...filter, after, limit: pageSize })
-    const facts = await findingFacts(session, rows)
-    for (const row of rows) {
+    const wanted = rows.filter(
+      (row) => asked.disposition === undefined || (isOpen(row) && dispositionOfRow(context, row) === asked.disposition),
+    )
+    const facts = await findingFacts(session, wanted)
+    for (const row of wanted) {
       const shown = shownBy(asked, facts.get(row.id) ?? nothingKnown)
       if (shown !== null) found.push({ row, shown })
       if (found.length === filter.limit) return found
@@ -118,12 +130,12 @@ export const listFindings = async (context: EngineContext, actor: Actor, input: 
     // A finding without a project is visible to every project that uses its account.
     const scopes = project === null ? undefined : await scopesOfProject(session, project)
     const filter = { project, ...(scopes ? { scopes } : {}), state, dismissedAsResolved: true, codes: code, backend, firstSeenUntil, limit }
-    const plain = input.owner === undefined && input.kind === undefined && input.label === undefined
+    const plain = input.owner === undefined && input.kind === undefined && input.label === undefined && input.disposition === undefined
     if (plain) {
       const rows = await list(session, filter)
       return rows.map(await viewer(context, session, rows))
     }
-    const found = await fitting(session, filter, input)
+    const found = await fitting(context, session, filter, input)
     if (found.length === 0 && input.label !== undefined) await requireLabel(session, project, input.label)
     const view = await viewer(
       context,
