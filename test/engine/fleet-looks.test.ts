@@ -98,12 +98,13 @@ eachStore("checking a fleet's box", (open) => {
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
   })
 
-  it('a box that is not found within the consistency window is neither wiped nor ended (I5)', async () => {
+  it('a box that is not found within the consistency window is neither wiped nor ended, even if the setting is lowered', async () => {
     const { engine, provider } = await started(wipingProvider('scripted', { visibilitySeconds: 10 }))
     const { context } = engine
     await fleetOf(engine, 1)
     const { lease } = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 3600 })
     provider.onRead = () => ({ kind: 'absent', proof: 'not in the list', contradictions: [] })
+    provider.visibilitySeconds = 0
     await releaseLease(context, ann, lease.id, {})
     const isPutOff = async () => {
       const row = (await instancesOf(context.store)).find((one) => one.id === lease.instanceID)

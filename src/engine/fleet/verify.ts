@@ -6,7 +6,7 @@ import { whyNotReusable } from '../../model/keeping/reuse.ts'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { preflight } from '../../model/removal/ownership.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import type { AttemptRow } from '../../store/attempts.ts'
+import { visibilityOf, type AttemptRow } from '../../store/attempts.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { keepingOf, readKeeping, type KeepingSubject } from '../keeping/read.ts'
@@ -58,7 +58,7 @@ export const verifyBox = async (
   await admit({ budgets }, provider, resource, 'read')
   const windowEnd = await consistencyWindowEnd(
     store,
-    absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds),
+    absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, visibilityOf(attempt, provider)),
   )
   try {
     const seen = await callProvider(provider, 'reading a fleet box', { signal, ifThrottled: 'throw' }, (call) =>

@@ -102,7 +102,7 @@ const load = async (session: Session, leases: readonly LeaseRow[]): Promise<Audi
         ref: instance?.ref ?? null,
         scope: attempt?.scope ?? attempts.get(lease.instance_id)?.at(-1)?.scope ?? null,
         identity: attempt ? identityOf(attempt) : null,
-        deadlineAt: attempts.get(lease.instance_id)?.findLast((one) => one.outcome !== 'absent')?.deadline_at ?? null,
+        attempt: attempts.get(lease.instance_id)?.findLast((one) => one.outcome !== 'absent'),
         mayExist: lease.may_exist === 1,
       },
     }

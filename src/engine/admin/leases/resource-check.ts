@@ -5,6 +5,7 @@ import { absenceCountsFrom, notVisibleYetText, unprovedUntil } from '../../../mo
 import type { Ref } from '../../../model/ids.ts'
 import type { AuditRow } from '../../../model/wire/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../../providers/contract.ts'
+import { visibilityOf, type AttemptRow } from '../../../store/attempts.ts'
 import { reportAccount, type BackendKey } from '../../backends/account.ts'
 import type { EngineContext } from '../../context.ts'
 import { consistencyWindowEnd } from '../../backends/consistency-window.ts'
@@ -25,8 +26,8 @@ export interface Subject {
   scope: string | null
   /** Null if no attempt recorded one. */
   identity: ResourceIdentity | null
-  /** The deadline of the newest attempt, in ms; null: all attempts are known to be absent. */
-  deadlineAt: number | null
+  /** The newest attempt that is not known to be absent. */
+  attempt: AttemptRow | undefined
   /** A resource other than the recorded one may exist. */
   mayExist: boolean
 }
@@ -94,10 +95,10 @@ const wrongAccount = async (
 }
 
 const check = async (context: EngineContext, provider: Provider, subject: Subject, signal: AbortSignal): Promise<ResourceCheck> => {
-  const { identity, ref, deadlineAt } = subject
+  const { identity, ref, attempt } = subject
   const wrong = await wrongAccount(context, provider, subject, signal)
   if (wrong !== null) return wrong
-  const from = deadlineAt === null ? 0 : absenceCountsFrom({ deadlineAt, knownAt: null }, provider.visibilitySeconds)
+  const from = attempt ? absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, visibilityOf(attempt, provider)) : 0
   const until = await consistencyWindowEnd(context.store, from)
   if (identity !== null) {
     const known = await readIdentity(until, provider, subject, identity, signal)
