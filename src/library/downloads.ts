@@ -23,7 +23,8 @@ const noteFailure = ({ context, handle: { lease }, failedDownloads }: Use, path:
 const requireComplete = async (use: Use, path: string, given: AbortSignal | undefined): Promise<void> => {
   const incomplete = await use.call(given, 'transfer_failed', (signal) => checkCopy(use.context, use.connection, [path], signal))
   if (incomplete === null) return
-  if (incomplete.isJobRunning || use.handle.lease.reuse !== undefined) return use.context.reporter.warn(incomplete.why)
+  if (incomplete.job === 'running' || use.handle.lease.reuse !== undefined) return use.context.reporter.warn(incomplete.why)
+  if (incomplete.job === 'unknown') noteFailure(use, path)
   const unsaved = new Set(unsavedDownloads(use))
   const wasCopied = isCopiedWith(use.context, use.connection, [path])
   for (const archive of incomplete.archives) if (!unsaved.has(archive) && !wasCopied(archive)) noteFailure(use, archive)

@@ -318,12 +318,16 @@ describe('a fetch after the end of a job', () => {
     expect(await runner.fetch()).toMatchObject({ state: 'final', said: expect.stringContaining(`a sync replaced ${name}, which`) })
   })
 
-  it('fails if a later run has replaced a file that a worker still had open', async () => {
-    const worker = `touch ../up; ${untilGo}; exec 7> a; echo row >&7; ${untilTestEnds()}`
+  it('returns all rows of a worker that has outlived the job, because no sync replaces its open file', async () => {
+    const rest = `until [ -e ../on ] || [ ! -d ${root} ]; do sleep 0.05; done; echo last >&7; exec 7>&-; touch ../closed`
+    const worker = `touch ../up; ${untilGo}; exec 7> a; echo row >&7; ${rest}`
     await ended(await runner.detach(`setsid sh -c '${worker}' > /dev/null 2>&1 & until [ -e ../up ]; do sleep 0.05; done`))
-    inBox('sleep 0.05; touch ../go; until grep -q row a; do sleep 0.05; done')
-    await runner.run(':')
-    expect((await runner.fetch()).state).toBe('final')
+    inBox('sleep 0.05; touch ../go; until grep -q row a; do sleep 0.05; done; echo formatted > b')
+    expect((await runner.run(':')).said).toMatch(/did not replace a, which changed in the box while sh \(process \d+\) was running/)
+    expect(inBox('cat b')).toBe('old\n')
+    expect((await runner.fetch()).said).toContain('did not return a (left for a running command)')
+    inBox('touch ../on; until [ -e ../closed ]; do sleep 0.05; done')
+    expect([(await runner.fetch()).state, home('cat a')]).toEqual(['saved', 'row\nlast\n'])
   })
 
   it('succeeds after changes from before and after the job, and after those beside a server', async () => {
@@ -369,6 +373,21 @@ describe('the library', () => {
     else await expect(download('res*')).rejects.toThrow(/a sync replaced results, .*replaced-1\.tar/)
     expect([warnings(), box.unsaved()]).toEqual(reuse ? [2, []] : [1, ['.leasehold-tree/replaced-1.tar']])
     await download('.leasehold-tree/replaced-1.tar')
+    expect(box.unsaved()).toEqual([])
+  })
+
+  it("fails a download, and keeps it unsaved, while the job's list of replaced files cannot be read", async () => {
+    const lease = { ...standInLease(), reuse: undefined }
+    const box = runnerAt(join(root, 'home'), lease, localBox(there, { PATH: process.env.PATH, HOME: root })).library()
+    await box.sync()
+    await box.startDetached(untilTestEnds())
+    await box.killDetached()
+    const list = `/tmp/.leasehold-${lease.id}/overwritten`
+    inBox(`mkdir ${list}`)
+    await expect(box.download('a', join(root, 'saved'))).rejects.toThrow(/were downloaded, but the check .* has failed/)
+    expect(box.unsaved()).toEqual(['a'])
+    inBox(`rmdir ${list}`)
+    await box.download('a', join(root, 'saved'))
     expect(box.unsaved()).toEqual([])
   })
 

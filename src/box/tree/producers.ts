@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import { type Producer, producersOf } from '../../model/repo/producing.ts'
 import { changesInstallFile, type Signature } from '../../model/repo/sync.ts'
 import type { DownloadingRun } from '../../model/repo/unsaved.ts'
-import { parseOpenFiles } from '../detached/open-files.ts'
+import { type OpenFile, parseOpenFiles } from '../detached/open-files.ts'
 import { matchesInstallFiles } from '../install.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import { isAmongDownloads } from '../transfer/paths.ts'
@@ -34,12 +34,20 @@ const findDownloading = async ({ session, pairing }: Turn): Promise<Running[]> =
     .map((run) => ({ kind: kindOf(run), name: run.name, marker: run.processFile, claims: (path) => isAmongDownloads(run.paths, path) }))
 }
 
-/** Which paths of the tree are open for writing. `isWhole`: all processes of the job's session could be read. */
-export const readOpenFiles = async (session: Turn['session']): Promise<{ isOpen: (path: string) => boolean; isWhole: boolean }> => {
+interface OpenPaths {
+  files: OpenFile[]
+  isOpen: (path: string) => boolean
+  /** All processes of the job's session could be read. */
+  isWhole: boolean
+}
+
+/** Which paths of the tree are open for writing. */
+export const readOpenFiles = async (session: Turn['session']): Promise<OpenPaths> => {
   const { output, problem } = await session.query('open', [])
   const [folder = '', ...fields] = output.toString().split('\n\0')
-  const open = new Set(parseOpenFiles(fields).map(({ path }) => path))
-  return { isOpen: (path) => open.has(posix.join(folder, path)), isWhole: problem === null }
+  const files = parseOpenFiles(fields).map(({ path, writer }) => ({ path: posix.relative(folder, path), writer }))
+  const open = new Set(files.map(({ path }) => path))
+  return { files, isOpen: (path) => open.has(path), isWhole: problem === null }
 }
 
 /** A command that an older version started has no purpose on record, and a box without /proc shows no open files. */
@@ -50,10 +58,17 @@ const describeDetached = async ({ session }: Turn): Promise<Pick<Producer, 'kind
   return { kind: purpose.role, claims: (path) => isOpen(path) || isAmongDownloads(purpose.downloads, path) }
 }
 
+/** A process that left a detached command's session can outlive it. Replacing its open file would lose all that it writes later. */
+const findWorkers = async ({ session }: Turn): Promise<Running[]> => {
+  const { files } = await readOpenFiles(session)
+  return files.map((file) => ({ kind: 'worker', name: file.writer, marker: undefined, claims: (path) => path === file.path }))
+}
+
 const findProducers = async (turn: Turn): Promise<Producer[]> => {
-  const { detached } = await turn.session.facts
+  const { detached, job } = await turn.session.facts
   const running = await findDownloading(turn)
   if (detached && !turn.run?.replacesDetached) running.push({ ...detached, ...(await describeDetached(turn)) })
+  if (job?.state === 'ended' && !turn.run?.replacesDetached) running.push(...(await findWorkers(turn)))
   if (running.length === 0) return []
   const lines = (await turn.session.query('starts', [])).output.toString().split('\n')
   return running.map(({ marker = '', ...producer }) => {

@@ -17,12 +17,15 @@ export interface Spared {
   warnings: string[]
 }
 
-const namesOf = (producers: readonly Producer[]): string => {
-  const names = producers.map((one) => (isDetached(one) ? `the detached command ${one.name}` : `${one.name} with --download`))
-  return [...new Set(names)].join(' or ')
+const nameOf = (producer: Producer): string => {
+  if (producer.kind === 'worker') return producer.name
+  return isDetached(producer) ? `the detached command ${producer.name}` : `${producer.name} with --download`
 }
 
+const namesOf = (producers: readonly Producer[]): string => [...new Set(producers.map(nameOf))].join(' or ')
+
 const adviceFor = (producers: readonly Producer[], { slug, isLibrary }: Pairing): string => {
+  if (producers.every(({ kind }) => kind === 'worker')) return 'wait for that process to close the file, or end it in the box'
   const kill = isLibrary ? 'killDetached()' : `"leasehold kill ${slug}"`
   const asServer = isLibrary ? 'with "server: true"' : 'as a job with "watch: true"'
   const stop = producers.some(isDetached) ? `stop it with ${kill}` : 'interrupt it'

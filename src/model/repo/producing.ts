@@ -23,14 +23,14 @@ export interface LastJob {
 export interface Producer {
   /**
    * `download`, `watch`: an attached run with a download, without or with a watch. `follower`: a waiting `logs --download`.
-   * `unknown`: a detached command whose purpose or open files cannot be read.
+   * `unknown`: a detached command whose purpose or open files cannot be read. `worker`: any process, after a detached command's end.
    */
-  kind: Purpose['role'] | 'unknown' | 'download' | 'watch' | 'follower'
-  /** Its job or program. */
+  kind: Purpose['role'] | 'unknown' | 'download' | 'watch' | 'follower' | 'worker'
+  /** Its job, program or process. */
   name: string
   /** A change time in the box, which sorts as text. Empty if it is unknown, so that every change is later. */
   beganAt: string
-  /** Whether the file is among its downloads or, for a detached command, open for writing. */
+  /** Whether the file is among its downloads or, for a detached command or a worker, open for writing. */
   claims: (path: string) => boolean
 }
 
@@ -45,7 +45,7 @@ export interface ChangedFile {
 }
 
 const mayHaveWritten = ({ kind, claims }: Producer, { path, isOtherRuns }: ChangedFile): boolean => {
-  if (kind === 'server' || kind === 'watch' || kind === 'follower') return claims(path)
+  if (kind === 'server' || kind === 'watch' || kind === 'follower' || kind === 'worker') return claims(path)
   return kind !== 'job' || claims(path) || !isOtherRuns
 }
 
