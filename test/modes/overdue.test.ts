@@ -3,6 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
 import { detachedRecord } from '../../src/store/detached.ts'
+import { unsavedRecord } from '../../src/store/unsaved.ts'
 import { openComputer } from './world.ts'
 
 const day = 24 * 60
@@ -90,6 +91,24 @@ it('tells a late caller how to keep a machine that waits for its results', async
   expect(await follow(await cli(`heartbeat ${id}`, 'b'), 'b')).toBe('stop')
   await ok('cleanup')
   expect(await left()).toBe(1)
+})
+
+it.each([
+  ['an unsaved download', (folder) => unsavedRecord(folder).add({ kind: 'download', paths: ['results'] }), 1],
+  ['unread output', (folder) => detachedRecord(folder).write({ id: 'one', state: 'unread' }), 1],
+  ['no results', () => {}, 0],
+])('a heartbeat after the TTL of a killed run with %s leaves the machine only for its results', async (_name, record, count) => {
+  const { cli, json, pass, follow, claims, atCloud, left } = await onCloud()
+  const { id, cloudID } = await json('warmup --ttl 1h')
+  atCloud((cloud) => cloud.addTags(cloudID, { state: 'running' }))
+  record(claims.privateFiles(id).folder)
+  await pass(70)
+  const refused = await cli(`heartbeat ${id}`)
+  expect([refused.status, await left()]).toEqual([1, count])
+  if (count === 0) return
+  expect(await follow(refused)).toBe('stop')
+  await pass(2 * day)
+  expect([await cli('cleanup --overdue'), await left()]).toMatchObject([silent, 1])
 })
 
 it('does not wait for the results of a machine that has ended', async () => {

@@ -10,6 +10,7 @@ import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import { listHolds } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { gatherStays } from '../../store/stays.ts'
+import { unsavedRecord } from '../../store/unsaved.ts'
 import { leaseFacts } from '../facts.ts'
 import { holdTargetOf } from '../keeping/deadline.ts'
 import { loadRecord } from './record.ts'
@@ -43,6 +44,12 @@ export const useOf = ({ claims }: DirectRuntime, leaseID: string, lockWaitMs: nu
       if (error instanceof ClaimLockTimeout) return 'command'
       throw error
     })
+
+/** A live run's own results do not count, so that the TTL still ends its machine. */
+export const hasUncollected = async ({ claims }: DirectRuntime, leaseID: string): Promise<boolean> => {
+  const abandoned = await unsavedRecord(claims.privateFiles(leaseID).folder).abandoned()
+  return abandoned.length > 0 || claims.resultFacts(leaseID).detached === 'unread'
+}
 
 /** Includes the holds that have ended. */
 export const readHolds = async ({ context }: DirectRuntime): Promise<HoldRecord[]> => {

@@ -17,7 +17,7 @@ import { leaseFacts } from '../facts.ts'
 import { readStopped } from '../leases/stopped.ts'
 import { readBox } from './box.ts'
 import { removalOf } from './cleanup.ts'
-import { dueFactsOf, useOf } from './due.ts'
+import { dueFactsOf, hasUncollected, useOf } from './due.ts'
 import { findRecord, isGone, leaseOfRef, type LeaseRecord } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
 
@@ -64,6 +64,7 @@ const outlookOf = async (
     keepsFiles: keepsFiles(lease),
     canStart: (await readStopped(runtime.context, record))?.why === null,
     reasons: due.stays,
+    hasUncollected: await hasUncollected(runtime, lease.id),
     isOpen: use === 'program',
     ttlEndsAt: hardEnd(facts),
     liveRun: notesOf(claim).boxState === 'running' && use === 'command',

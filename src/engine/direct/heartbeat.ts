@@ -19,6 +19,7 @@ import { canCopyFrom } from '../leases/stopped.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from './box.ts'
 import { timeOf, withClaim, type DirectRuntime } from './runtime.ts'
+import { hasUncollected } from './due.ts'
 import { finish, orderExpiry } from './end.ts'
 import { deletionBlock, loadRecord, requireClaim, type LeaseRecord } from './record.ts'
 import { deleteLeftovers } from './run-steps.ts'
@@ -82,7 +83,7 @@ const endExpired = async (
   const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
   const isBlocked = (await deletionBlock(runtime, record)) !== null
   const box = { keepsFiles: keepsFiles(lease), hasStopped: keepsFiles(lease) && hasGuardEnded, isBlocked }
-  const end = decision.kind === 'expire' ? decideEndAtTtl(box) : 'leave'
+  const end = decision.kind === 'expire' ? decideEndAtTtl({ ...box, hasUncollected: await hasUncollected(runtime, lease.id) }) : 'leave'
   if (end !== 'leave') await updateLabels(runtime, record, { ...leaseFacts(lease), state: 'expired', keep: false, lastTouchedAt: at })
   if (end === 'delete') {
     await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at })

@@ -56,8 +56,17 @@ export const decideTouch = (
   return { kind: 'move', to: { ...clocks, state, keep: keep || touch.keep === true, idleSeconds, lastTouchedAt } }
 }
 
+interface ExpiredBox {
+  hasStopped: boolean
+  isBlocked: boolean
+  keepsFiles: boolean
+  /** It has unread output, or results that an earlier run did not save. The caller may have come to fetch them. */
+  hasUncollected: boolean
+}
+
 /** What a heartbeat after the TTL does to the box. One that keeps its files only stops, and `cleanup` deletes it later. */
-export const decideEndAtTtl = (box: { hasStopped: boolean; isBlocked: boolean; keepsFiles: boolean }): 'leave' | 'stop' | 'delete' => {
+export const decideEndAtTtl = (box: ExpiredBox): 'leave' | 'stop' | 'delete' => {
   if (box.hasStopped || box.isBlocked) return 'leave'
-  return box.keepsFiles ? 'stop' : 'delete'
+  if (box.keepsFiles) return 'stop'
+  return box.hasUncollected ? 'leave' : 'delete'
 }

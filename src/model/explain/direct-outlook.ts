@@ -28,6 +28,8 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   isBlocked: boolean
   /** Its reasons to stay once it is no longer in use. */
   reasons: readonly Stay[]
+  /** As in `decideEndAtTtl`. */
+  hasUncollected: boolean
   /** A program on this machine has it open. */
   isOpen: boolean
   /** It is the current box of a work tree, whose next run starts it again after its expiry. */
@@ -52,9 +54,10 @@ const guardCauses = ({ sight, backstop, hasFixedLifetime, obeysKeepLabel, ttlEnd
 }
 
 /** An attached client sends a heartbeat at the TTL, which ends the box long before the guard's grace period does. */
-const attachedCause = ({ liveRun, removal, isKept, isBlocked, keepsFiles, sight, ttlEndsAt, nowMs }: DirectFacts): Cause | null => {
+const attachedCause = (facts: DirectFacts): Cause | null => {
+  const { liveRun, removal, isKept, sight, ttlEndsAt, nowMs } = facts
   if (!liveRun || removal !== 'none' || isKept || sight.kind !== 'present') return null
-  const end = decideEndAtTtl({ keepsFiles, isBlocked, hasStopped: sight.guard?.kind === 'ended' })
+  const end = decideEndAtTtl({ ...facts, hasStopped: sight.guard?.kind === 'ended' })
   // Only its guard can stop a box.
   if (end === 'leave' || (end === 'stop' && sight.guard?.kind !== 'armed')) return null
   const dueAt = Math.max(nowMs, ttlEndsAt)
