@@ -97,7 +97,11 @@ const isAccountedFor = ({ database, cloud }: World, queue: Awaited<ReturnType<ty
   )
   const group = cloud.things.filter((one) => one.token === thing.token && cloud.exists(one))
   const isKeptByPerson = group.some((one) => one.locked || one.attachedTo.includes(rescuer))
-  const holds = database.rows("select 1 from removals where ref = ? and held_by like 'hold %' and state <> 'gone'", thing.ref)
+  const holds = database.rows(
+    `select 1 from removals where ref = ? and state <> 'gone'
+     and (held_by like 'hold %' or (held_by = 'freeze' and exists (select 1 from freezes)))`,
+    thing.ref,
+  )
   const isQueued = queue.some(
     ({ row }) =>
       row.target_id === `${providerName}/${location}/${nativeId}` ||

@@ -31,6 +31,7 @@ if (replayed !== undefined) {
     it.each([
       [55, "an orphan's machine ends, and its disk is given to another installation"],
       [180, 'a retained machine vanishes after the warning about its backstop'],
+      [198, 'a freeze still blocks a removal at the end'],
       [389, 'another machine takes the name of one that is being deleted'],
       [1779, 'a machine vanishes before its create is recorded'],
       [2696, 'the name of a deleted member is reused'],
