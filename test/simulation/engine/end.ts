@@ -87,7 +87,7 @@ const readQueue = ({ database, settings, mutant }: World) => {
 }
 
 /** Whether the resource is in use, is kept explicitly, or is in the review queue. */
-const isAccountedFor = ({ database, cloud }: World, queue: Awaited<ReturnType<typeof readQueue>>, thing: Thing): boolean => {
+const isAccountedFor = ({ database, cloud, now }: World, queue: Awaited<ReturnType<typeof readQueue>>, thing: Thing): boolean => {
   const { immutableId, nativeId, location } = thing.resource
   const inUse = database.rows(
     `select 1 from attempts a join instances i on i.id = a.instance_id and i.attempt_id = a.id join leases l on l.id = i.lease_id
@@ -102,13 +102,19 @@ const isAccountedFor = ({ database, cloud }: World, queue: Awaited<ReturnType<ty
      and (held_by like 'hold %' or (held_by = 'freeze' and exists (select 1 from freezes)))`,
     thing.ref,
   )
+  const orphanHolds = database.rows(
+    `select 1 from findings f, holds h where f.state = 'open' and json_extract(f.evidence, '$.verdict.reason') = 'protected.hold'
+     and f.evidence like ? and instr(f.evidence, h.id) > 0 and h.removed_at is null and coalesce(h.until_at > ?, true)`,
+    `%"immutableId":"${immutableId}"%`,
+    now(),
+  )
   const isQueued = queue.some(
     ({ row }) =>
       row.target_id === `${providerName}/${location}/${nativeId}` ||
       row.evidence.includes(`"immutableId":"${immutableId}"`) ||
       (['contradiction', 'removal-needs-person', 'kept', 'kept-overdue'].includes(row.code) && row.evidence.includes(thing.ref)),
   )
-  return inUse.length + holds.length > 0 || isKeptByPerson || isQueued
+  return inUse.length + holds.length + orphanHolds.length > 0 || isKeptByPerson || isQueued
 }
 
 /** Finds times before ?1 or after ?2 in all time columns. A deadline may be in the future, up to ?3. */
