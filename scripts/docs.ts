@@ -116,7 +116,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   controllerStack: {
     flag: null,
-    text: "The controller's own stack, which is never pruned. Detected automatically unless its service sets `hostname`.",
+    text: "The controller's own stack, which is never pruned. Detected automatically unless its service sets `hostname` or uses host networking.",
   },
   providerPackages: {
     flag: null,
@@ -142,7 +142,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   volumeJobImage: {
     flag: '--volume-job-image',
-    text: 'A Node.js 22+ image for the job that [deletes volumes](prune.md#access-to-the-nodes) on other nodes. It gets the Docker socket, so pin it by digest.',
+    text: 'A Node.js 22.3+ image for the job that [deletes volumes](prune.md#access-to-the-nodes) on other nodes. It gets the Docker socket, so pin it by digest.',
   },
   nodeEngines: {
     flag: '--node-engines',

@@ -11,7 +11,7 @@ export const defineStatus = (command: Command, cli: Cli): void => {
   command
     .summary('Show the status of one or all applications')
     .description(
-      'Shows the app set, the Swarms and their write access, resources that the app set does not account for, and three statuses per application: sync (git compared with the Swarm records), health, and drift (the live state compared with the last deployment). The data is from each application\'s latest reconciliation (every 3 minutes by default); use "swarm plan --check" for a live check.',
+      'Shows the app set, the Swarms and their write access, resources that the app set does not account for, and four statuses per application: sync (git compared with the Swarm records), health, drift (the live state compared with the last deployment), and rollout (whether the commit has worked). The data is from each application\'s latest reconciliation (every 3 minutes by default); use "swarm plan --check" for a live check.',
     )
     .argument('[application]')
     .option('--check', 'exit with status 3 if anything differs from its declaration or is unknown')

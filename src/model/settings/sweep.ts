@@ -46,7 +46,7 @@ const ofAll: readonly SweepVariable[] = [
   {
     name: `${prefix}INTERVAL_SECONDS`,
     text: 'How often each backend is swept.',
-    fallback: "900, unless the provider's guide says otherwise",
+    fallback: '900, or 3600 on AWS, Azure, GCP and Hetzner',
   },
   {
     name: `${prefix}GRACE_SECONDS`,
