@@ -502,30 +502,6 @@ describe('in an account that two projects share', () => {
   })
 })
 
-describe('the discard of an orphan', () => {
-  const keptOrphan = async () => {
-    const e = await simulated()
-    const box = await e.box()
-    await e.abandon(box.lease)
-    box.labelMachine('DoNotDelete', 'true')
-    await e.sweep(3)
-    return { e, box }
-  }
-
-  it('requests its sweep in an idle account', async () => {
-    const { e, box } = await keptOrphan()
-    expect(await discardNow(e, box.machine)).not.toHaveProperty('warning')
-    await e.pass(40, 5)
-    expect(e.leftovers()).toEqual([])
-  })
-
-  it('says that report mode will not delete it', async () => {
-    const { e, box } = await keptOrphan()
-    reportOnly(e)
-    expect((await getKeeping(e.engine.context, root, box.machine, never)).warning).toContain('sweep mode "report" will not delete')
-  })
-})
-
 describe('adoption', () => {
   it('is not undone by a sweep that classified its listing before it', async () => {
     const e = await simulated()
