@@ -45,7 +45,7 @@ const openRows = `select
  */
 const showsAll = "not exists (select 1 from json_each(certificate, '$.cells') where json_extract(value, '$.state') <> 'complete')"
 const sweepsEnded = `select count(*) as all_, coalesce(sum(outcome = 'clean' and ${showsAll}), 0) as clean from sweeps where json_extract(certificate, '$.startedAt') > max(?, coalesce((select max(changed_at) from instances), 0),
-  coalesce((select max(gone_at) from removals), 0), coalesce((select max(at) from events where code = 'removal.dropped'), 0)) + ?`
+  coalesce((select max(removed_at) from holds), 0), coalesce((select max(gone_at) from removals), 0), coalesce((select max(at) from events where code = 'removal.dropped'), 0)) + ?`
 const implausible = "select 1 from findings where state = 'open' and code = 'counts-implausible'"
 
 /** Runs until nothing changes and sweeps after the last change found nothing to do. @returns whether the world settled */

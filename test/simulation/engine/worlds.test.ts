@@ -34,6 +34,7 @@ if (replayed !== undefined) {
       [198, 'a freeze still blocks a removal at the end'],
       [389, 'another machine takes the name of one that is being deleted'],
       [493, 'a hold still protects an orphan at the end'],
+      [532, "an orphan's hold is removed after the last sweep"],
       [1779, 'a machine vanishes before its create is recorded'],
       [2696, 'the name of a deleted member is reused'],
     ])('hold in world %i, where %s', { timeout: 60_000 }, async (seed) => {
