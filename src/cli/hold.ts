@@ -155,7 +155,9 @@ const defineAdd = (command: Command, cli: Cli): void => {
       const hold = await addHold(holder, target, flags)
       if (at === 0) for (const warning of holdWarnings(session)) cli.warn(warning)
       if (at === 0 && hold.targetType === 'lease' && !flags.json)
-        cli.say('a hold blocks only deletion: a command can still start the box and change its contents, whereas "cp" reads it untouched')
+        cli.say(
+          'a hold blocks only deletion, not expiry: a command can still start the box and change its contents, whereas "cp" reads it untouched',
+        )
       if (hold.warning !== undefined) cli.warn(hold.warning)
       const text = `Added hold ${hold.id} on ${hold.targetType} ${hold.targetID}${hold.until === null ? '' : ` until ${hold.until}`}.`
       showHold(cli, flags, { hold, text, isFirst: at === 0 })

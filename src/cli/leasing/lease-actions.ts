@@ -37,7 +37,7 @@ export const defineCreate = (
     .option('--id <lease id>', 'client-chosen ID (lh_ and 12 hex digits); repeating the command returns the same lease')
     .option(
       '--keep',
-      'keep the box when the lease is released through the API; in direct mode it then never expires. "leasehold stop" still deletes it',
+      'keep the box when the lease is released through the API. With a coordinator it still expires, and in direct mode it then never expires. "leasehold stop" still deletes it',
     )
   withJson(withConnection(withLeaseOptions(command)))
   act(command, async (given) => {
