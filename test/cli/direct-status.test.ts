@@ -2,6 +2,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { withNotes } from '../../src/model/direct/auto-cleanup.ts'
 import { detachedRecord } from '../../src/store/detached.ts'
 import { directWorld } from './direct-world.ts'
 import { skipDirectWaits } from './in-process.ts'
@@ -45,6 +46,22 @@ it('advises a retention before the cleanup of a machine with results, which then
   const [{ message }] = await world.queue()
   expect(await world.run(/"leasehold (stop .*?--retain)"/.exec(message)[1])).toMatchObject({ status: 0 })
   expect([await world.queue(), world.machines()]).toEqual([[], [lease.cloudID]])
+})
+
+it("queues a killed run's machine at its TTL, with a command that ends it before a cleanup would", async () => {
+  const world = await priced()
+  const lease = await world.warmup('--ttl 1h --idle 10m')
+  const { claim } = world.claims.read(lease.id)
+  await world.claims.write(claim, withNotes(claim, { boxState: 'running' }))
+  world.cloud.addTags(lease.cloudID, { state: 'running' })
+  const queueAfter = (minutes) => {
+    world.sql(`update clock set frozen_ms = ${Date.parse(lease.createdAt) + minutes * 60_000}`)
+    return world.queue()
+  }
+  expect(await queueAfter(50)).toEqual([])
+  const [{ command }] = await queueAfter(70)
+  expect(await world.run(command.replace('leasehold ', ''))).toMatchObject({ status: 0 })
+  expect([await world.queue(), world.machines()]).toEqual([[], []])
 })
 
 it('queues a failed deletion, unless it is held', async () => {

@@ -6,6 +6,7 @@ import { isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import type { DirectMachineView } from '../../model/direct/machines.ts'
 import { surelyReached } from '../../model/direct/time.ts'
+import { hardEnd } from '../../model/lease/clocks.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import { refusalOf } from '../../model/removal/record.ts'
 import { dispositionOf, type DirectMachine } from '../../model/reports/disposition.ts'
@@ -48,9 +49,11 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
   const orderedAt = Math.min(instance.changed_at, ...removals.map((row) => row.opened_at))
   const isHeld = removals.some((row) => refusalOf(row) === 'protected') || (await deletionBlock(runtime, record)) !== null
   const isKept = !isOrdered && isKeptOnRecord(leaseFacts(lease))
+  const cleanupAt = read.kind === 'claim' && isReady(read.claim) ? expiredAtOf(read.claim, lease.expires_at) : lease.expires_at
   const facts: DirectMachine = {
     isKept: isKept || isHeld,
-    expiredAt: read.kind === 'claim' && isReady(read.claim) ? expiredAtOf(read.claim, lease.expires_at) : lease.expires_at,
+    // No client can resume after the TTL, so the grace period of a running command ends there.
+    expiredAt: Math.min(cleanupAt, hardEnd(leaseFacts(lease))),
     deletion: isOrdered ? { orderedAt, hasFailed: failed !== undefined } : null,
     now,
   }
@@ -64,6 +67,7 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
     disposition: dispositionOf({ kind: 'direct', ...facts }),
     createdAt: iso(lease.created_at),
     endsAt: iso(isOrdered ? orderedAt : facts.expiredAt),
+    cleanupAt: iso(cleanupAt),
     price: await priceOf(runtime, record),
     error: failed?.error ?? null,
     hasResults: mayHaveResults(runtime, lease.id),

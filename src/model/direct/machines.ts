@@ -13,6 +13,8 @@ export interface DirectMachineView {
   createdAt: string
   /** When it expired or will expire, or else when its deletion was ordered. */
   endsAt: string
+  /** From when `cleanup` takes it for expired. That is hours after its TTL if its run was killed. */
+  cleanupAt: string
   /** Its backend's configured price. Null also once only its disks or keys remain. */
   price: Price | null
   /** The last error of its deletion. */
@@ -25,13 +27,20 @@ export interface DirectMachineView {
 
 export const directLimitText = `boxes that were leased from another data folder or computer; "leasehold cleanup --dry-run" lists the accounts' boxes`
 
+const stopOf = ({ leaseID, isClaimedElsewhere }: DirectMachineView, flags = ''): string =>
+  `leasehold stop ${leaseID}${flags}${isClaimedElsewhere ? ' --reclaim' : ''}`
+
+/** Without `--provider`, a cleanup would also delete the local boxes that still wait. */
+const commandOf = (machine: DirectMachineView, now: number): string =>
+  machine.state === 'expired' && now < Date.parse(machine.cleanupAt) ? stopOf(machine) : `leasehold cleanup --provider ${machine.provider}`
+
 const messageOf = (machine: DirectMachineView, directFlag: string): string => {
-  const { leaseID, slug, backend, state, error, hasResults, isClaimedElsewhere } = machine
+  const { slug, backend, state, error, hasResults } = machine
   const subject = `${slug} on backend ${backend}`
   if (state !== 'expired')
     return `The deletion of ${subject} ${state === 'deleting' ? 'is not verified' : 'failed'}, so it may be billed${error === null ? '' : `: ${error}`}`
   const expired = `${subject} has expired, and its machine, disk or key may be billed.`
-  const retain = `leasehold stop ${leaseID} --retain${isClaimedElsewhere ? ' --reclaim' : ''}${directFlag}`
+  const retain = `${stopOf(machine, ' --retain')}${directFlag}`
   return hasResults
     ? `${expired} It has results that were not collected: to copy them first, run "${retain}", then "leasehold cp".`
     : `${expired} ${timerAdvice}.`
@@ -55,8 +64,7 @@ export const withDirectItems = (
     resources: 1,
     since: machine.endsAt,
     ageSeconds: Math.max(0, Math.floor((now - Date.parse(machine.endsAt)) / 1000)),
-    // Without --provider, it would also delete the local boxes that still wait.
-    command: `leasehold cleanup --provider ${machine.provider}${directFlag}`,
+    command: `${commandOf(machine, now)}${directFlag}`,
   }))
   const items = [...queue.items, ...added].toSorted((a, b) => b.ageSeconds - a.ageSeconds)
   return {
