@@ -140,7 +140,7 @@ it('warns before a download if the command has left a process, even outside its 
   const download = { paths: ['results'], to: join(root, 'saved'), isNewFolder: true }
   expect((await runner.run(':', { download })).said).not.toContain('incomplete')
   const { said } = await runner.run(`timeout 600 sh -c '${untilTestEnds()}' > /dev/null 2>&1 &`, { download })
-  expect(said).toMatch(/has left timeout \(process \d+\).* running, so the downloaded files may be incomplete/)
+  expect(said).toMatch(/has left .*timeout \(process \d+\).* running, so the downloaded files may be incomplete/)
 })
 
 it('restores a file beside an attached command without a download', async () => {
@@ -262,6 +262,16 @@ it('leaves a file that a process outside the session has open', async () => {
   expect(inBox('cat a b')).toBe('first\nold\n')
 })
 
+it('refuses to replace a file that a job has opened and not written yet, but replaces one that it only reads', async () => {
+  await runner.detach(`exec 3>> a 4< b; touch ../up; ${untilTestEnds()}`)
+  await until(() => inBox('ls ..').includes('up'), 'the files are open')
+  home('echo mine > b')
+  await runner.run(':')
+  home('echo mine > a')
+  await expect(runner.run(':')).rejects.toThrow(/cannot replace a, which .* has open for writing/)
+  expect(inBox('cat a b')).toBe('old\nmine\n')
+})
+
 it('does not give a console the file that a sync has left meanwhile', async () => {
   await runner.detach(untilTestEnds())
   await runner.run('echo rows > results', { during: () => runner.run(':') })
@@ -318,16 +328,30 @@ describe('a fetch after the end of a job', () => {
     expect(await runner.fetch()).toMatchObject({ state: 'final', said: expect.stringContaining(`a sync replaced ${name}, which`) })
   })
 
-  it('returns all rows of a worker that has outlived the job, because no sync replaces its open file', async () => {
+  const startWorker = async () => {
     const rest = `until [ -e ../on ] || [ ! -d ${root} ]; do sleep 0.05; done; echo last >&7; exec 7>&-; touch ../closed`
     const worker = `touch ../up; ${untilGo}; exec 7> a; echo row >&7; ${rest}`
     await ended(await runner.detach(`setsid sh -c '${worker}' > /dev/null 2>&1 & until [ -e ../up ]; do sleep 0.05; done`))
     inBox('sleep 0.05; touch ../go; until grep -q row a; do sleep 0.05; done; echo formatted > b')
-    expect((await runner.run(':')).said).toMatch(/did not replace a, which changed in the box while sh \(process \d+\) was running/)
+    return () => inBox('touch ../on; until [ -e ../closed ]; do sleep 0.05; done')
+  }
+
+  it('returns all rows of a worker that has outlived the job, because no sync replaces its open file', async () => {
+    const finishWorker = await startWorker()
+    expect((await runner.run(':')).said).toMatch(/did not replace a, which sh \(process \d+\) has open for writing/)
     expect(inBox('cat b')).toBe('old\n')
-    expect((await runner.fetch()).said).toContain('did not return a (left for a running command)')
-    inBox('touch ../on; until [ -e ../closed ]; do sleep 0.05; done')
-    expect([(await runner.fetch()).state, home('cat a')]).toEqual(['saved', 'row\nlast\n'])
+    expect((await runner.fetch()).said).toContain('still has a open for writing')
+    expect(runner.unsaved()).toHaveLength(1)
+    finishWorker()
+    expect([(await runner.fetch()).state, home('cat a'), runner.unsaved()]).toEqual(['saved', 'row\nlast\n', []])
+  })
+
+  it("fails if a sync has replaced a worker's file that the sync before had left", async () => {
+    const finishWorker = await startWorker()
+    await runner.run(':')
+    finishWorker()
+    await runner.run(':')
+    expect(await runner.fetch()).toMatchObject({ state: 'final', said: expect.stringContaining('a sync replaced a, which') })
   })
 
   it('succeeds after changes from before and after the job, and after those beside a server', async () => {

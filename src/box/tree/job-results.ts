@@ -4,7 +4,6 @@ import type { Signature } from '../../model/repo/sync.ts'
 import { pathsToDownload } from '../../model/repo/unsaved.ts'
 import { findIncomplete, formatOverwritten, type Incomplete, parseOverwritten } from '../detached/overwritten.ts'
 import { parseStat } from './box-list.ts'
-import { readOpenFiles } from './producers.ts'
 import type { Turn } from './turn.ts'
 import type { Update } from './update.ts'
 
@@ -22,11 +21,11 @@ export const planOverwritten = async (turn: Turn, save: Update['save'], deleted:
   const span = await readSpan(turn, job)
   const paths = save?.paths ?? []
   const times = parseStat((await turn.session.query('ctimes', paths)).output.toString())
-  // A worker that left the job's session may still write after the job's end.
-  const open = job.state === 'ended' && save ? await readOpenFiles(turn.session) : undefined
+  // A worker that left the job's session may have written the files that the last sync left, after the job's end.
+  const left = new Set(turn.record.spared)
   // A file whose time cannot be read may be the job's.
   const timeOf = (path: string): string => times.get(path) ?? span.beganAt
-  const isJobs = (path: string): boolean => open?.isOpen(path) || changedDuring(span, timeOf(path))
+  const isJobs = (path: string): boolean => (left.has(path) && timeOf(path) >= span.beganAt) || changedDuring(span, timeOf(path))
   return formatOverwritten(save?.archive, {
     file: paths.filter(isJobs),
     later: paths.filter((path) => !isJobs(path) && timeOf(path) >= span.beganAt),

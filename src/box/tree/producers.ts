@@ -42,7 +42,7 @@ interface OpenPaths {
 }
 
 /** Which paths of the tree are open for writing. */
-export const readOpenFiles = async (session: Turn['session']): Promise<OpenPaths> => {
+const readOpenFiles = async (session: Turn['session']): Promise<OpenPaths> => {
   const { output, problem } = await session.query('open', [])
   const [folder = '', ...fields] = output.toString().split('\n\0')
   const files = parseOpenFiles(fields).map(({ path, writer }) => ({ path: posix.relative(folder, path), writer }))
@@ -58,17 +58,10 @@ const describeDetached = async ({ session }: Turn): Promise<Pick<Producer, 'kind
   return { kind: purpose.role, claims: (path) => isOpen(path) || isAmongDownloads(purpose.downloads, path) }
 }
 
-/** A process that left a detached command's session can outlive it. Replacing its open file would lose all that it writes later. */
-const findWorkers = async ({ session }: Turn): Promise<Running[]> => {
-  const { files } = await readOpenFiles(session)
-  return files.map((file) => ({ kind: 'worker', name: file.writer, marker: undefined, claims: (path) => path === file.path }))
-}
-
 const findProducers = async (turn: Turn): Promise<Producer[]> => {
-  const { detached, job } = await turn.session.facts
+  const { detached } = await turn.session.facts
   const running = await findDownloading(turn)
   if (detached && !turn.run?.replacesDetached) running.push({ ...detached, ...(await describeDetached(turn)) })
-  if (job?.state === 'ended' && !turn.run?.replacesDetached) running.push(...(await findWorkers(turn)))
   if (running.length === 0) return []
   const lines = (await turn.session.query('starts', [])).output.toString().split('\n')
   return running.map(({ marker = '', ...producer }) => {
@@ -77,19 +70,40 @@ const findProducers = async (turn: Turn): Promise<Producer[]> => {
   })
 }
 
-/**
- * The box's `.git` and the install's files are never among the results, because they must follow the checkout.
- * @param changed the paths that are not as a sync left them, with what the box has there
- * @returns those that a running command may have written, each with its producers
- */
-export const findProduced = async (turn: Turn, changed: ReadonlyMap<string, Signature | null>): Promise<Map<string, Producer[]>> => {
-  const { session, record, pairing } = turn
+/** The box's `.git` and the install's files are never among a command's results, because they must follow the checkout. */
+const possibleResults = async ({ session, record, pairing }: Turn, paths: Iterable<string>): Promise<string[]> => {
   const { installRecord } = await session.facts
   const isInstallFile = (path: string): boolean =>
     record.sent.get(path)?.installed !== undefined ||
     changesInstallFile(installRecord, [path]) ||
     matchesInstallFiles(pairing.installFiles ?? [], path)
-  const paths = [...changed.keys()].filter((path) => !isInGitFolder(path) && !isInstallFile(path))
+  return [...paths].filter((path) => !isInGitFolder(path) && !isInstallFile(path))
+}
+
+/**
+ * The paths that are open for writing in a box that has had a detached command, each with its processes. Such a file may still be
+ * unchanged, and a process that left the command's session can outlive it.
+ */
+export const findWorkers = async (turn: Turn, among: Iterable<string>): Promise<Map<string, Producer[]>> => {
+  const { job } = await turn.session.facts
+  const workers = new Map<string, Producer[]>()
+  if (!job || (job.state === 'running' && turn.run?.replacesDetached)) return workers
+  const paths = new Set(await possibleResults(turn, among))
+  if (paths.size === 0) return workers
+  for (const { path, writer } of (await readOpenFiles(turn.session)).files) {
+    const worker: Producer = { kind: 'worker', name: writer, beganAt: '', claims: (one) => one === path }
+    if (paths.has(path)) workers.set(path, [...(workers.get(path) ?? []), worker])
+  }
+  return workers
+}
+
+/**
+ * @param changed the paths that are not as a sync left them, with what the box has there
+ * @returns those that a running command may have written, each with its producers
+ */
+export const findProduced = async (turn: Turn, changed: ReadonlyMap<string, Signature | null>): Promise<Map<string, Producer[]>> => {
+  const { session, record, pairing } = turn
+  const paths = await possibleResults(turn, changed.keys())
   const producers = paths.length === 0 ? [] : await findProducers(turn)
   if (producers.length === 0) return new Map()
   const times = parseStat((await session.query('ctimes', paths)).output.toString())

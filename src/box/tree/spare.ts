@@ -7,7 +7,7 @@ import { sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { hashPossibleEquals } from './box-edits.ts'
 import { localHash } from './changes.ts'
 import type { Steps } from './plan.ts'
-import { findProduced } from './producers.ts'
+import { findProduced, findWorkers } from './producers.ts'
 import type { Pairing, Turn } from './turn.ts'
 
 export interface Spared {
@@ -25,7 +25,6 @@ const nameOf = (producer: Producer): string => {
 const namesOf = (producers: readonly Producer[]): string => [...new Set(producers.map(nameOf))].join(' or ')
 
 const adviceFor = (producers: readonly Producer[], { slug, isLibrary }: Pairing): string => {
-  if (producers.every(({ kind }) => kind === 'worker')) return 'wait for that process to close the file, or end it in the box'
   const kill = isLibrary ? 'killDetached()' : `"leasehold kill ${slug}"`
   const asServer = isLibrary ? 'with "server: true"' : 'as a job with "watch: true"'
   const stop = producers.some(isDetached) ? `stop it with ${kill}` : 'interrupt it'
@@ -33,11 +32,17 @@ const adviceFor = (producers: readonly Producer[], { slug, isLibrary }: Pairing)
   return `wait for that command to end, or ${stop}${ifServer}`
 }
 
+const workerText = (names: string, workers: readonly Producer[], { isLibrary }: Pairing): string => {
+  const fetch = isLibrary ? 'syncBack()' : '--sync-back'
+  return `${names}, which ${namesOf(workers)} has open for writing. When that process has closed it or ended, fetch it with ${fetch} before the next sync`
+}
+
 /** Also records each accepted file as sent. */
 const classify = async (
   { session, record }: Turn,
   tree: WorkTree,
   files: [string, Signature | null][],
+  open: ReadonlyMap<string, unknown>,
 ): Promise<Record<ProducedAction, string[]>> => {
   const existing = files.filter((entry): entry is [string, Signature] => entry[1] !== null)
   const hashes = await hashPossibleEquals(session, tree, record, existing)
@@ -47,7 +52,7 @@ const classify = async (
     const local = file ? hashOf(sourceOf(tree, path)) : null
     const box = signature === null ? null : (hashes.get(path) ?? '')
     const place = !file && localHash(tree.root, path) ? 'ignored' : 'tree'
-    const action = decideProduced({ sent: record.sent.get(path)?.hash ?? null, box, local }, place)
+    const action = decideProduced({ sent: record.sent.get(path)?.hash ?? null, box, local, isOpen: open.has(path) }, place)
     paths[action].push(path)
     if (action === 'accept') record.sent.set(path, { version: '', hash: local ?? '', signature, modifiedMs: file?.modifiedMs })
   }
@@ -60,13 +65,17 @@ export const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): P
   const inBox = (path: string): Signature | null => steps.replaced.get(path) ?? null
   const changed = [...steps.send, ...steps.remove].filter((path) => inBox(path) !== (record.sent.get(path)?.signature ?? null))
   const withSignatures = (paths: string[]): [string, Signature | null][] => paths.map((path) => [path, inBox(path)])
-  const produced = await findProduced(turn, new Map(withSignatures(changed)))
+  const existing = [...steps.send, ...steps.remove].filter((path) => inBox(path) !== null)
+  const open = await findWorkers(turn, existing)
+  const produced = new Map([...open, ...(await findProduced(turn, new Map(withSignatures(changed))))])
   if (produced.size === 0) return { steps, files: new Map(), warnings: [] }
-  const { accept, leave, conflict } = await classify(turn, tree, withSignatures([...produced.keys()]))
+  const { accept, leave, conflict } = await classify(turn, tree, withSignatures([...produced.keys()].toSorted()), open)
   const describe = (paths: string[], where: string): string => {
     const producers = paths.flatMap((path) => produced.get(path) ?? [])
     const names = someOf(paths.map((path) => (inBox(path) === null ? `${path} (deleted)` : path)))
-    return `${names}, which changed ${where} while ${namesOf(producers)} was running. To send your version, ${adviceFor(producers, pairing)}`
+    const commands = producers.filter(({ kind }) => kind !== 'worker')
+    if (commands.length === 0) return workerText(names, producers, pairing)
+    return `${names}, which changed ${where} while ${namesOf(producers)} was running. To send your version, ${adviceFor(commands, pairing)}`
   }
   const onBothSides = describe(conflict, 'here, and also in the box')
   if (conflict.length > 0 && !pairing.partial) {

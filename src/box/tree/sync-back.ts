@@ -15,7 +15,7 @@ import { checkReturn, type ReturnFacts } from './check-return.ts'
 import { ignoreRulesOf, type RuleChange } from './ignore.ts'
 import { readJobResults } from './job-results.ts'
 import { findOnlyInBox } from './only-in-box.ts'
-import { findProduced } from './producers.ts'
+import { findProduced, findWorkers } from './producers.ts'
 import { type BoxTree, listTree } from './read-box.ts'
 import { parseRecord, type SyncRecord, writeRecord } from './record.ts'
 import { type Returned, returnFiles } from './return-files.ts'
@@ -159,13 +159,16 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const warnings = await saveNewCommits(turn, tree, sides.box.repositories, options)
   const checked: ReturnFacts = { tree, synced, stored: record, edits: run ? 'run' : 'earlier', unfinished }
   const reportJobResults = by.kind === 'fetch' ? await readJobResults(turn) : undefined
+  const workers = by.kind === 'fetch' && facts.job?.state === 'ended' ? await findWorkers(turn, box.files.keys()) : undefined
   const { rows, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })
   if (returned.conflicts.length === 0) returned.incomplete = reportJobResults?.() ?? undefined
   warnings.push(...returned.warnings, ...(await recordReturn(turn, listed, rows)))
   applyChanges(own.sent, rows)
 
   const lacksCopy = earlier.length > 0 && returned.notReturned.some(({ path, savedTo }) => savedTo === null && sides.spared.has(path))
-  const state = isStillRunning || lacksCopy ? 'unfinished' : returned.state
+  const open = returned.written.filter((path) => workers?.has(path))
+  if (open.length > 0) warnings.push(`a process still has ${someOf(open)} open for writing, so fetch again when it has ended`)
+  const state = isStillRunning || lacksCopy || open.length > 0 ? 'unfinished' : returned.state
   for (const entry of entries)
     pairing.unsaved.update(
       entry,

@@ -23,7 +23,7 @@ export interface LastJob {
 export interface Producer {
   /**
    * `download`, `watch`: an attached run with a download, without or with a watch. `follower`: a waiting `logs --download`.
-   * `unknown`: a detached command whose purpose or open files cannot be read. `worker`: any process, after a detached command's end.
+   * `unknown`: a detached command whose purpose or open files cannot be read. `worker`: any process that has a file open.
    */
   kind: Purpose['role'] | 'unknown' | 'download' | 'watch' | 'follower' | 'worker'
   /** Its job, program or process. */
@@ -45,7 +45,7 @@ export interface ChangedFile {
 }
 
 const mayHaveWritten = ({ kind, claims }: Producer, { path, isOtherRuns }: ChangedFile): boolean => {
-  if (kind === 'server' || kind === 'watch' || kind === 'follower' || kind === 'worker') return claims(path)
+  if (kind === 'server' || kind === 'watch' || kind === 'follower') return claims(path)
   return kind !== 'job' || claims(path) || !isOtherRuns
 }
 
@@ -70,15 +70,26 @@ export const changedDuring = ({ beganAt, endedAt, isSettled }: JobSpan, changedA
 
 /**
  * - `accept`: both sides are equal. The file is recorded as sent, but not replaced, because the command may have it open.
- * - `sync`: the box still has the content that was sent, so the checkout's change destroys nothing.
+ * - `sync`: the box still has the content that was sent, and nothing is writing it, so the checkout's change destroys nothing.
  */
 export type ProducedAction = 'accept' | 'sync' | 'leave' | 'conflict'
 
 const actions = { equal: 'accept', local: 'sync', box: 'leave', both: 'conflict' } as const
 
+interface ProducedFile {
+  sent: Hash
+  box: Hash
+  local: Hash
+  /** A process has it open for writing, and would go on writing to a replaced file. */
+  isOpen?: boolean
+}
+
 /** @param place `ignored`: the checkout has the file, but no longer sends it */
-export const decideProduced = (hashes: { sent: Hash; box: Hash; local: Hash }, place: 'tree' | 'ignored'): ProducedAction =>
-  place === 'ignored' ? 'leave' : actions[compareFile(hashes)]
+export const decideProduced = (file: ProducedFile, place: 'tree' | 'ignored'): ProducedAction => {
+  if (place === 'ignored') return 'leave'
+  const action = actions[compareFile(file)]
+  return action === 'sync' && file.isOpen ? 'conflict' : action
+}
 
 export const stepsWithout = <Steps extends SyncSteps>(steps: Steps, paths: ReadonlySet<string>): Steps => {
   const others = (list: readonly string[]): string[] => list.filter((path) => !paths.has(path))
