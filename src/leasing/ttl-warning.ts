@@ -59,6 +59,7 @@ export const warnReaderBeforeTtl = (handle: Timed): (() => void) => {
   }
   const intervalMs = Math.min(rereadMs, Math.max(1000, handle.lease.ttlSeconds * 100))
   const timer = setInterval(() => void check(), intervalMs).unref()
+  void check()
   return () => {
     clearInterval(timer)
     ended.abort()
