@@ -196,7 +196,11 @@ const useLibrary = async (world, { path, isEarly }) => {
   sh(world.there, finish)
   // Another command in the box may have overwritten the line.
   const isSomewhere = sh(world.root, `grep -rla ${line} there || :`) !== ''
-  const { conflicts, notReturned } = await box.syncBack()
+  const { conflicts, notReturned } = await box.syncBack().catch((error) => {
+    // A return fails once if a sync has replaced an ended job's files.
+    expect(error.message).toContain('a sync replaced')
+    return box.syncBack()
+  })
   if (conflicts.length > 0) await sync()
   else if (world.job && notReturned.some((file) => file.path === edited && file.savedTo !== null)) return
   else if (isSomewhere) expect([...world.arrived, ...linesIn(world.folder)], 'an edit without a conflict').toContain(line)
