@@ -62,7 +62,7 @@ withAws('aws', () =>
         expect(lineOf('timer')).toMatch(/credentials have expired.*result is unknown/)
         expect(err).toMatch(/still waiting for the backstop to end i-\w+, until \d{4}-/)
         for (const id of ids()) expect(lineOf('cleanup')).toContain(id)
-        expect((await cli(['machines'])).err).toMatch(/this list has no running machines\n.*--cleanup/)
+        expect((await cli(['machines'])).err).toMatch(/this list has no running machines\n.*--cleanup/s)
         renew()
         await cleanUp(out)
       })
