@@ -48,9 +48,12 @@ it('advises a retention before the cleanup of a machine with results, which then
   expect([await world.queue(), world.machines()]).toEqual([[], [lease.cloudID]])
 })
 
-it("queues a killed run's machine at its TTL, with a command that ends it before a cleanup would", async () => {
+it.each([false, true])("queues a killed run's machine at its TTL, and its command keeps only one with results (%s)", async (hasResults) => {
   const world = await priced()
   const lease = await world.warmup('--ttl 1h --idle 10m')
+  const { folder } = world.claims.privateFiles(lease.id)
+  mkdirSync(folder, { recursive: true })
+  if (hasResults) detachedRecord(folder).write({ id: 'job', state: 'unread' })
   const { claim } = world.claims.read(lease.id)
   await world.claims.write(claim, withNotes(claim, { boxState: 'running' }))
   world.cloud.addTags(lease.cloudID, { state: 'running' })
@@ -61,7 +64,7 @@ it("queues a killed run's machine at its TTL, with a command that ends it before
   expect(await queueAfter(50)).toEqual([])
   const [{ command }] = await queueAfter(70)
   expect(await world.run(command.replace('leasehold ', ''))).toMatchObject({ status: 0 })
-  expect([await world.queue(), world.machines()]).toEqual([[], []])
+  expect([await world.queue(), world.machines()]).toEqual([[], hasResults ? [lease.cloudID] : []])
 })
 
 it('queues a failed deletion, unless it is held', async () => {

@@ -30,9 +30,12 @@ export const directLimitText = `boxes that were leased from another data folder 
 const stopOf = ({ leaseID, isClaimedElsewhere }: DirectMachineView, flags = ''): string =>
   `leasehold stop ${leaseID}${flags}${isClaimedElsewhere ? ' --reclaim' : ''}`
 
-/** Without `--provider`, a cleanup would also delete the local boxes that still wait. */
-const commandOf = (machine: DirectMachineView, now: number): string =>
-  machine.state === 'expired' && now < Date.parse(machine.cleanupAt) ? stopOf(machine) : `leasehold cleanup --provider ${machine.provider}`
+const commandOf = (machine: DirectMachineView, now: number): string => {
+  // Unlike a cleanup, a plain `stop` would delete unsaved results.
+  if (machine.state === 'expired' && now < Date.parse(machine.cleanupAt)) return stopOf(machine, machine.hasResults ? ' --retain' : '')
+  // Without --provider, it would also delete the local boxes that still wait.
+  return `leasehold cleanup --provider ${machine.provider}`
+}
 
 const messageOf = (machine: DirectMachineView, directFlag: string): string => {
   const { slug, backend, state, error, hasResults } = machine
