@@ -168,6 +168,8 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
     ])('under %j, a coordinator that gets SIGHUP and SIGTERM stops for %s', async (wrapper, signal) => {
       const coordinator = await startCoordinator({ ...(await world()).options, wrapper })
       coordinator.process.kill('SIGHUP')
+      // Two pending signals can reach different threads, and so arrive in either order.
+      if (signal === 'SIGHUP') await until(() => coordinator.log().includes(signal), 'SIGHUP is handled')
       await coordinator.stop()
       await expect.poll(() => coordinator.log()).toContain(signal)
     })
