@@ -133,7 +133,9 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
     },
     /** Stops this computer's containers as a reboot would, and leaves the others of a shared Engine. */
     reboot: async () => {
-      for (const { Id } of await running()) await docker('kill', Id)
+      const ids = (await running()).map(({ Id }) => Id)
+      for (const id of ids) await docker('kill', id)
+      for (const id of ids) await untilStopped(host, id)
     },
     /** Starts a `run` in a process of its own. Its command waits until `end`. */
     begin: async (flags, from = 'a') => {
