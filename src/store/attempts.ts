@@ -1,4 +1,5 @@
 /** Create attempts. A call's result is recorded here even by a worker that has lost its lock (I3). */
+import { absenceCountsFrom } from '../model/provision/absence.ts'
 import type { Placement } from '../model/provision/machine.ts'
 import { sql } from 'kysely'
 import { hex, uuidv7Hex } from '../lib/ids.ts'
@@ -175,6 +176,13 @@ export const keepingRecordOf = <Fallback>(
 /** The longer of the backend's `visibilitySeconds` and the longest that the attempt has seen. */
 export const visibilityOf = ({ requested }: Pick<AttemptRow, 'requested'>, { visibilitySeconds }: { visibilitySeconds: number }): number =>
   Math.max(visibilitySeconds, (JSON.parse(requested ?? '{}') as Partial<Requested>).visibilitySeconds ?? 0)
+
+/** From when a not-found counts for an attempt's resource, in ms. @param knownAt a time by which its identity was recorded */
+export const notFoundCountsFrom = (
+  attempt: Pick<AttemptRow, 'requested' | 'deadline_at'>,
+  timing: { visibilitySeconds: number },
+  knownAt: number | null = null,
+): number => absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt }, visibilityOf(attempt, timing))
 
 /** The columns that record a longer `visibilitySeconds`. An attempt of an early version has no request to record it in. */
 export const withVisibility = (attempt: Pick<AttemptRow, 'requested'>, timing: { visibilitySeconds: number }): { requested?: string } =>

@@ -1,6 +1,5 @@
 /** One look at a machine: reads its group, asks the keep rule, and postpones its backstop if the answer says so. */
 import { iso } from '../../lib/iso-time.ts'
-import { absenceCountsFrom } from '../../model/provision/absence.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import {
   backstopText,
@@ -24,7 +23,7 @@ import { hasStopped, isUnderReview } from '../../model/removal/backstop.ts'
 import { isSameMember, identityKey } from '../../model/removal/identity.ts'
 import { signOn } from '../../model/removal/kept.ts'
 import type { FoundResource } from '../../providers/contract.ts'
-import { isNewerThanBackup, recordMembers, updateAttempt, visibilityOf } from '../../store/attempts.ts'
+import { isNewerThanBackup, recordMembers, updateAttempt, notFoundCountsFrom } from '../../store/attempts.ts'
 import { calledMembers } from '../../store/audit.ts'
 import { requestSweepOf } from '../../store/cleanups.ts'
 import type { Tx } from '../../store/store.ts'
@@ -127,7 +126,7 @@ const clearUnmoved = async ({ context, attempt }: Look, backstop: 'moved' | null
 const noticeAbsence = async (look: Look): Promise<Looked> => {
   const { context, provider, attempt, machine, removal, now } = look
   const { read, endedAt } = await readMachine(look, machine, look.signal)
-  const countsFrom = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, visibilityOf(attempt, provider))
+  const countsFrom = notFoundCountsFrom(attempt, provider)
   if (read !== 'terminated' && (read !== 'not-found' || now < countsFrom)) {
     // The machine may still exist, so the next look must come before its backstop.
     const dueAt = nextLookAt(recordedDeadline(provider, look) ?? Infinity, now)

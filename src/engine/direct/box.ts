@@ -1,7 +1,7 @@
 /** The provider calls that direct mode makes on a box: reading it, and updating its labels. */
 import { errorText, redact } from '../../lib/redact.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
-import { absenceCountsFrom, notVisibleYetText, unprovedUntil } from '../../model/provision/absence.ts'
+import { notVisibleYetText, unprovedUntil } from '../../model/provision/absence.ts'
 import { otherAccount } from '../../model/account.ts'
 import { expiresAt } from '../../model/lease/clocks.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
@@ -12,7 +12,7 @@ import { classifyLookUp } from '../../model/provision/index.ts'
 import { whyOtherIdentity } from '../../model/removal/ownership.ts'
 import { tagProblemOf } from '../../model/removal/tags.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { identityOf, visibilityOf } from '../../store/attempts.ts'
+import { identityOf, notFoundCountsFrom } from '../../store/attempts.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerOf } from '../context.ts'
 import { hasLost } from '../leases/stopped.ts'
@@ -67,7 +67,7 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord, isForHolder:
   const unreached = provider.isEngine && identity !== null ? null : await outOfReach(runtime, record)
   if (unreached !== null) return unreached
   if (identity === null) return lookUp(runtime, record, provider)
-  const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, visibilityOf(attempt, provider))
+  const from = notFoundCountsFrom(attempt, provider, instance.changed_at)
   const windowEnd = await consistencyWindowEnd(runtime.context.store, from)
   const read = await callProvider(provider, `reading ${identity.nativeId}`, { ifThrottled: 'throw' }, (call) =>
     provider.read(identity, config, { ...call, skipsDependents: true, readsRemains: true, isForHolder }),

@@ -1,12 +1,12 @@
 /** Reads a fleet box and verifies its identity, tags and signature, as a removal does before its delete call. */
 import { admit } from '../budget/admit.ts'
 import { errorText } from '../../lib/redact.ts'
-import { absenceCountsFrom, notVisibleYetText, unprovedUntil } from '../../model/provision/absence.ts'
+import { notVisibleYetText, unprovedUntil } from '../../model/provision/absence.ts'
 import { whyNotReusable } from '../../model/keeping/reuse.ts'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { preflight } from '../../model/removal/ownership.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { visibilityOf, type AttemptRow } from '../../store/attempts.ts'
+import { notFoundCountsFrom, type AttemptRow } from '../../store/attempts.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { keepingOf, readKeeping, type KeepingSubject } from '../keeping/read.ts'
@@ -56,10 +56,7 @@ export const verifyBox = async (
   signal: AbortSignal,
 ): Promise<BoxCheck> => {
   await admit({ budgets }, provider, resource, 'read')
-  const windowEnd = await consistencyWindowEnd(
-    store,
-    absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, visibilityOf(attempt, provider)),
-  )
+  const windowEnd = await consistencyWindowEnd(store, notFoundCountsFrom(attempt, provider))
   try {
     const seen = await callProvider(provider, 'reading a fleet box', { signal, ifThrottled: 'throw' }, (call) =>
       provider.read(resource, config, { ...call, skipsDependents }),

@@ -1,11 +1,10 @@
 /** Reads leased and retained machines by id, and fails the leases whose machine is gone or has ended for good. */
 import { admit } from '../budget/admit.ts'
 import { errorText, redact } from '../../lib/redact.ts'
-import { absenceCountsFrom } from '../../model/provision/absence.ts'
 import { confirmAfterMs, decideCheck, type MachineRead } from '../../model/lease/check.ts'
 import { backendPolicy } from '../../model/removal/missing-member.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { attemptById, identityOf, visibilityOf } from '../../store/attempts.ts'
+import { attemptById, identityOf, notFoundCountsFrom } from '../../store/attempts.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { findInstance, lockInstances } from '../../store/instances.ts'
 import { checkBy } from '../../store/lease-checks.ts'
@@ -72,7 +71,7 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
   if (error === undefined) reads.answered++
   reads.error ??= error
   const { visibilitySeconds } = provider
-  const countsFrom = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: known.changed_at }, visibilityOf(attempt, provider))
+  const countsFrom = notFoundCountsFrom(attempt, provider, known.changed_at)
   const decision = decideCheck(read, { askedAt, countsFrom, notFoundSince: known.not_found_since, visibilitySeconds })
   if (decision === 'unchanged' || (decision === 'present' && known.not_found_since === null)) return
   const stops = decision === 'lost' && backendPolicy(config) === 'stop'

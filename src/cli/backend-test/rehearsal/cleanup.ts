@@ -5,12 +5,12 @@ import { unlessAborted } from '../../../lib/deadline.ts'
 import { briefDuration } from '../../../lib/duration.ts'
 import { failed, ok } from '../../../model/backend-test/checks.ts'
 import { obstaclesOf, spreadMs, type Obstacle } from '../../../model/backend-test/failures.ts'
-import { absenceCountsFrom, settleMs } from '../../../model/provision/absence.ts'
+import { settleMs } from '../../../model/provision/absence.ts'
 import { isSameMember, uniqueMembers } from '../../../model/removal/identity.ts'
 import type { BackendCheck, LeaseView } from '../../../model/wire/index.ts'
 import type { RemovalView } from '../../../model/wire/removals.ts'
 import type { ResourceIdentity } from '../../../providers/contract.ts'
-import { companionsOf, identityOf, type AttemptRow } from '../../../store/attempts.ts'
+import { companionsOf, identityOf, notFoundCountsFrom, type AttemptRow } from '../../../store/attempts.ts'
 import { messageOf } from '../../support/errors.ts'
 import type { Recorder } from '../run.ts'
 import { classOfError, poll, TestFailure, waitFor } from '../wait.ts'
@@ -54,7 +54,6 @@ const readRemains = async (rehearsal: Rehearsal, account: Account, { removals, o
   const ofListing = obstaclesOf(failure, incomplete ?? '')
   const remains = unansweredIn(attempts).map((text) => ({ text, obstacles: ofListing }))
   if (incomplete !== null) remains.push({ text: `whatever an incomplete listing hides (${incomplete})`, obstacles: ofListing })
-  const { visibilitySeconds } = account.provider
   const now = await rehearsal.store.now()
   const listed = seen.map(({ resource }) => resource)
   for (const part of uniqueMembers([...attempts.flatMap(partsOf), ...listed])) {
@@ -65,7 +64,7 @@ const readRemains = async (rehearsal: Rehearsal, account: Account, { removals, o
     const needsListing = !removals.some((removal) => removal.ref === ref)
     // The attempt becomes absent once a removal has verified that. The orphan's removal was closed without verifying it.
     const isUnverified = attempt !== undefined && attempt.outcome !== 'absent'
-    const countsFrom = isUnverified ? absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, visibilitySeconds) : 0
+    const countsFrom = isUnverified ? notFoundCountsFrom(attempt, account.provider) : 0
     const state = await account.stateOf(part, countsFrom > now ? countsFrom : null)
     const obstacles = [...state.obstacles, ...ofGroups.filter((one) => one.ref === ref), ...(needsListing ? ofListing : [])]
     const byHand = account.provider.manualRemoval?.(part, account.config)

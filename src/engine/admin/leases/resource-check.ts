@@ -1,11 +1,11 @@
 /** Reads a lease's resource from its provider: found, missing or unknown. A failed read is never `missing` (I5). */
 import { DeadlineError } from '../../../lib/deadline.ts'
 import { errorText } from '../../../lib/redact.ts'
-import { absenceCountsFrom, notVisibleYetText, unprovedUntil } from '../../../model/provision/absence.ts'
+import { notVisibleYetText, unprovedUntil } from '../../../model/provision/absence.ts'
 import type { Ref } from '../../../model/ids.ts'
 import type { AuditRow } from '../../../model/wire/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../../providers/contract.ts'
-import { visibilityOf, type AttemptRow } from '../../../store/attempts.ts'
+import { notFoundCountsFrom, type AttemptRow } from '../../../store/attempts.ts'
 import { reportAccount, type BackendKey } from '../../backends/account.ts'
 import type { EngineContext } from '../../context.ts'
 import { consistencyWindowEnd } from '../../backends/consistency-window.ts'
@@ -98,7 +98,7 @@ const check = async (context: EngineContext, provider: Provider, subject: Subjec
   const { identity, ref, attempt } = subject
   const wrong = await wrongAccount(context, provider, subject, signal)
   if (wrong !== null) return wrong
-  const from = attempt ? absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, visibilityOf(attempt, provider)) : 0
+  const from = attempt ? notFoundCountsFrom(attempt, provider) : 0
   const until = await consistencyWindowEnd(context.store, from)
   if (identity !== null) {
     const known = await readIdentity(until, provider, subject, identity, signal)
