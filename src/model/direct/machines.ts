@@ -1,7 +1,7 @@
 /** The cloud machines and pods of direct mode in `status`, and their items in its review queue. */
 import type { Disposition } from '../reports/disposition.ts'
 import type { Price, ReviewItemView, ReviewQueueView } from '../wire/index.ts'
-import { timerAdvice } from './overdue.ts'
+import { stopCommand, timerAdvice } from './overdue.ts'
 
 export interface DirectMachineView {
   leaseID: string
@@ -27,12 +27,10 @@ export interface DirectMachineView {
 
 export const directLimitText = `boxes that were leased from another data folder or computer; "leasehold cleanup --dry-run" lists the accounts' boxes`
 
-const stopOf = ({ leaseID, isClaimedElsewhere }: DirectMachineView, flags = ''): string =>
-  `leasehold stop ${leaseID}${flags}${isClaimedElsewhere ? ' --reclaim' : ''}`
-
 const commandOf = (machine: DirectMachineView, now: number): string => {
   // Unlike a cleanup, a plain `stop` would delete unsaved results.
-  if (machine.state === 'expired' && now < Date.parse(machine.cleanupAt)) return stopOf(machine, machine.hasResults ? ' --retain' : '')
+  if (machine.state === 'expired' && now < Date.parse(machine.cleanupAt))
+    return `${stopCommand([machine])}${machine.hasResults ? ' --retain' : ''}`
   // Without --provider, it would also delete the local boxes that still wait.
   return `leasehold cleanup --provider ${machine.provider}`
 }
@@ -43,7 +41,7 @@ const messageOf = (machine: DirectMachineView, directFlag: string): string => {
   if (state !== 'expired')
     return `The deletion of ${subject} ${state === 'deleting' ? 'is not verified' : 'failed'}, so it may be billed${error === null ? '' : `: ${error}`}`
   const expired = `${subject} has expired, and its machine, disk or key may be billed.`
-  const retain = `${stopOf(machine, ' --retain')}${directFlag}`
+  const retain = `${stopCommand([machine])} --retain${directFlag}`
   return hasResults
     ? `${expired} It has results that were not collected: to copy them first, run "${retain}", then "leasehold cp".`
     : `${expired} ${timerAdvice}.`
