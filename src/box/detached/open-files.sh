@@ -19,6 +19,7 @@ is_in_box() {
 # Prints each file that a readable process of the box has open for writing, and then that process. A line break and a NUL end each.
 # $1: as for `is_in_box`.
 open_files() {
+  command -v readlink > /dev/null || { echo 'the box has no readlink' >&2; return 1; }
   for descriptor in /proc/[0-9]*/fd/*; do
     [ -f "$descriptor" ] || continue
     writer=${descriptor#/proc/}
@@ -26,6 +27,6 @@ open_files() {
     { read -r _ && read -r _ flags; } < "/proc/$writer/fdinfo/${descriptor##*/}" || continue
     case $flags in *[123567]) ;; *) continue ;; esac
     is_in_box "$writer" "$1" && read_process "$writer" && readlink "$descriptor" && printf '\0%s (process %s)\n\0' "$stat_name" "$writer"
-  done
+  done 2> /dev/null
   return 0
-} 2> /dev/null
+}

@@ -1,9 +1,9 @@
 /** Finds the running commands whose files a sync must leave, and those files. Without such a command, it asks the box nothing. */
 import { posix } from 'node:path'
-import { type Producer, producersOf } from '../../model/repo/producing.ts'
+import { type Producer, producersOf, type Purpose, type Writer } from '../../model/repo/producing.ts'
 import { changesInstallFile, type Signature } from '../../model/repo/sync.ts'
 import type { DownloadingRun } from '../../model/repo/unsaved.ts'
-import { type OpenFile, parseOpenFiles } from '../detached/open-files.ts'
+import { parseOpenFiles } from '../detached/open-files.ts'
 import { matchesInstallFiles } from '../install.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import { isAmongDownloads } from '../transfer/paths.ts'
@@ -35,33 +35,35 @@ const findDownloading = async ({ session, pairing }: Turn): Promise<Running[]> =
 }
 
 interface OpenPaths {
-  files: OpenFile[]
-  isOpen: (path: string) => boolean
-  /** All processes of the job's session could be read. */
-  isWhole: boolean
+  /** Each path that is open for writing, with its processes. */
+  writers: Map<string, Writer[]>
+  /** Whether the job's session is known, and all its processes could be read. */
+  session: 'readable' | 'unreadable'
 }
 
-/** Which paths of the tree are open for writing. */
-const readOpenFiles = async (session: Turn['session']): Promise<OpenPaths> => {
+const readOpenPaths = async ({ session }: Turn): Promise<OpenPaths> => {
   const { output, problem } = await session.query('open', [])
-  const [folder = '', ...fields] = output.toString().split('\n\0')
-  const files = parseOpenFiles(fields).map(({ path, writer }) => ({ path: posix.relative(folder, path), writer }))
-  const open = new Set(files.map(({ path }) => path))
-  return { files, isOpen: (path) => open.has(path), isWhole: problem === null }
+  if (problem !== null) throw new Error(`cannot check which files are open for writing in the box, so nothing was changed: ${problem}`)
+  const [folder = '', state, ...fields] = output.toString().split('\n\0')
+  const writers = new Map<string, Writer[]>()
+  for (const file of parseOpenFiles(fields)) {
+    const path = posix.relative(folder, file.path)
+    writers.set(path, [...(writers.get(path) ?? []), { kind: 'worker', name: file.writer }])
+  }
+  return { writers, session: state === 'readable' ? state : 'unreadable' }
 }
 
 /** A command that an older version started has no purpose on record, and a box without /proc shows no open files. */
-const describeDetached = async ({ session }: Turn): Promise<Pick<Producer, 'kind' | 'claims'>> => {
-  const purpose = (await session.facts).job?.purpose
-  const { isOpen, isWhole } = await readOpenFiles(session)
-  if (purpose === undefined || !isWhole) return { kind: 'unknown', claims: () => true }
-  return { kind: purpose.role, claims: (path) => isOpen(path) || isAmongDownloads(purpose.downloads, path) }
+const describeDetached = (purpose: Purpose | undefined, { writers, session }: OpenPaths): Pick<Producer, 'kind' | 'claims'> => {
+  if (purpose === undefined || session === 'unreadable') return { kind: 'unknown', claims: () => true }
+  return { kind: purpose.role, claims: (path) => writers.has(path) || isAmongDownloads(purpose.downloads, path) }
 }
 
-const findProducers = async (turn: Turn): Promise<Producer[]> => {
-  const { detached } = await turn.session.facts
+const findProducers = async (turn: Turn, open: OpenPaths | undefined): Promise<Producer[]> => {
+  const { detached, job } = await turn.session.facts
   const running = await findDownloading(turn)
-  if (detached && !turn.run?.replacesDetached) running.push({ ...detached, ...(await describeDetached(turn)) })
+  if (detached && !turn.run?.replacesDetached)
+    running.push({ ...detached, ...describeDetached(job?.purpose, open ?? (await readOpenPaths(turn))) })
   if (running.length === 0) return []
   const lines = (await turn.session.query('starts', [])).output.toString().split('\n')
   return running.map(({ marker = '', ...producer }) => {
@@ -81,30 +83,32 @@ const possibleResults = async ({ session, record, pairing }: Turn, paths: Iterab
 }
 
 /**
- * The paths that are open for writing in a box that has had a detached command, each with its processes. Such a file may still be
- * unchanged, and a process that left the command's session can outlive it.
+ * Which of these paths are open for writing. Such a file may still be unchanged, and a process that left a detached command's session
+ * can outlive it.
+ * @returns `all`, the box's whole answer, unless the box has had no detached command or none of the paths can be a result
  */
-export const findWorkers = async (turn: Turn, among: Iterable<string>): Promise<Map<string, Producer[]>> => {
+export const findWorkers = async (turn: Turn, among: Iterable<string>): Promise<{ workers: OpenPaths['writers']; all?: OpenPaths }> => {
   const { job } = await turn.session.facts
-  const workers = new Map<string, Producer[]>()
-  if (!job || (job.state === 'running' && turn.run?.replacesDetached)) return workers
+  if (!job || (job.state === 'running' && turn.run?.replacesDetached)) return { workers: new Map() }
   const paths = new Set(await possibleResults(turn, among))
-  if (paths.size === 0) return workers
-  for (const { path, writer } of (await readOpenFiles(turn.session)).files) {
-    const worker: Producer = { kind: 'worker', name: writer, beganAt: '', claims: (one) => one === path }
-    if (paths.has(path)) workers.set(path, [...(workers.get(path) ?? []), worker])
-  }
-  return workers
+  if (paths.size === 0) return { workers: new Map() }
+  const all = await readOpenPaths(turn)
+  return { workers: new Map([...all.writers].filter(([path]) => paths.has(path))), all }
 }
 
 /**
  * @param changed the paths that are not as a sync left them, with what the box has there
+ * @param open the box's open files, if this turn has read them already
  * @returns those that a running command may have written, each with its producers
  */
-export const findProduced = async (turn: Turn, changed: ReadonlyMap<string, Signature | null>): Promise<Map<string, Producer[]>> => {
+export const findProduced = async (
+  turn: Turn,
+  changed: ReadonlyMap<string, Signature | null>,
+  open?: OpenPaths,
+): Promise<Map<string, Producer[]>> => {
   const { session, record, pairing } = turn
   const paths = await possibleResults(turn, changed.keys())
-  const producers = paths.length === 0 ? [] : await findProducers(turn)
+  const producers = paths.length === 0 ? [] : await findProducers(turn, open)
   if (producers.length === 0) return new Map()
   const times = parseStat((await session.query('ctimes', paths)).output.toString())
   const ofRuns = readRunEdits(pairing, record, changed)

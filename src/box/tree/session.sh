@@ -36,7 +36,11 @@ checked() {
   printf '\0%s ' $?
   [ ! -s "$errors" ] || head -c 500 "$errors"
 }
-list_open() { pwd -P && printf '\0' && open_files remote && session_is_readable; }
+list_open() {
+  pwd -P && printf '\0' || return
+  if session_is_readable; then printf 'readable\n\0'; else printf 'unreadable\n\0'; fi
+  open_files remote
+}
 list_overwritten() { [ ! -e "$_lh_job/overwritten" ] || cat "$_lh_job/overwritten"; }
 answer() {
   case $request in

@@ -178,7 +178,7 @@ export interface SyncSession {
    * Lists folders with or without signatures, inode change times or the paths of all files, or reads files or links. A run can also ask
    * after its turn. `problem` is set if the output is incomplete.
    * - `starts`: the change times of the files that mark a command's start, and the detached command's end.
-   * - `open`: the working folder, and the files that are open for writing. It has a problem unless the job's session can be read.
+   * - `open`: the working folder, whether the job's session is `readable`, and the files that are open for writing.
    * - `overwritten`: the box's list of the detached command's files that syncs have replaced.
    */
   query(

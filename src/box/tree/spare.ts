@@ -1,5 +1,5 @@
 /** Takes the files that a running command may be producing out of a sync. */
-import { decideProduced, isDetached, type ProducedAction, type Producer, stepsWithout } from '../../model/repo/producing.ts'
+import { decideProduced, isDetached, type ProducedAction, stepsWithout, type Writer } from '../../model/repo/producing.ts'
 import type { Signature } from '../../model/repo/sync.ts'
 import { hashOf } from '../transfer/archive.ts'
 import { someOf } from '../transfer/report.ts'
@@ -17,14 +17,14 @@ export interface Spared {
   warnings: string[]
 }
 
-const nameOf = (producer: Producer): string => {
+const nameOf = (producer: Writer): string => {
   if (producer.kind === 'worker') return producer.name
   return isDetached(producer) ? `the detached command ${producer.name}` : `${producer.name} with --download`
 }
 
-const namesOf = (producers: readonly Producer[]): string => [...new Set(producers.map(nameOf))].join(' or ')
+const namesOf = (producers: readonly Writer[]): string => [...new Set(producers.map(nameOf))].join(' or ')
 
-const adviceFor = (producers: readonly Producer[], { slug, isLibrary }: Pairing): string => {
+const adviceFor = (producers: readonly Writer[], { slug, isLibrary }: Pairing): string => {
   const kill = isLibrary ? 'killDetached()' : `"leasehold kill ${slug}"`
   const asServer = isLibrary ? 'with "server: true"' : 'as a job with "watch: true"'
   const stop = producers.some(isDetached) ? `stop it with ${kill}` : 'interrupt it'
@@ -32,7 +32,7 @@ const adviceFor = (producers: readonly Producer[], { slug, isLibrary }: Pairing)
   return `wait for that command to end, or ${stop}${ifServer}`
 }
 
-const workerText = (names: string, workers: readonly Producer[], { isLibrary }: Pairing): string => {
+const workerText = (names: string, workers: readonly Writer[], { isLibrary }: Pairing): string => {
   const fetch = isLibrary ? 'syncBack()' : '--sync-back'
   return `${names}, which ${namesOf(workers)} has open for writing. When that process has closed it or ended, fetch it with ${fetch} before the next sync`
 }
@@ -66,10 +66,10 @@ export const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): P
   const changed = [...steps.send, ...steps.remove].filter((path) => inBox(path) !== (record.sent.get(path)?.signature ?? null))
   const withSignatures = (paths: string[]): [string, Signature | null][] => paths.map((path) => [path, inBox(path)])
   const existing = [...steps.send, ...steps.remove].filter((path) => inBox(path) !== null)
-  const open = await findWorkers(turn, existing)
-  const produced = new Map([...open, ...(await findProduced(turn, new Map(withSignatures(changed))))])
+  const { workers, all } = await findWorkers(turn, existing)
+  const produced = new Map([...workers, ...(await findProduced(turn, new Map(withSignatures(changed)), all))])
   if (produced.size === 0) return { steps, files: new Map(), warnings: [] }
-  const { accept, leave, conflict } = await classify(turn, tree, withSignatures([...produced.keys()].toSorted()), open)
+  const { accept, leave, conflict } = await classify(turn, tree, withSignatures([...produced.keys()].toSorted()), workers)
   const describe = (paths: string[], where: string): string => {
     const producers = paths.flatMap((path) => produced.get(path) ?? [])
     const names = someOf(paths.map((path) => (inBox(path) === null ? `${path} (deleted)` : path)))

@@ -159,14 +159,15 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const warnings = await saveNewCommits(turn, tree, sides.box.repositories, options)
   const checked: ReturnFacts = { tree, synced, stored: record, edits: run ? 'run' : 'earlier', unfinished }
   const reportJobResults = by.kind === 'fetch' ? await readJobResults(turn) : undefined
-  const workers = by.kind === 'fetch' && facts.job?.state === 'ended' ? await findWorkers(turn, box.files.keys()) : undefined
+  const isAfterJob = by.kind === 'fetch' && facts.job?.state === 'ended'
+  const { workers } = await findWorkers(turn, isAfterJob ? box.files.keys() : [])
   const { rows, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })
   if (returned.conflicts.length === 0) returned.incomplete = reportJobResults?.() ?? undefined
   warnings.push(...returned.warnings, ...(await recordReturn(turn, listed, rows)))
   applyChanges(own.sent, rows)
 
   const lacksCopy = earlier.length > 0 && returned.notReturned.some(({ path, savedTo }) => savedTo === null && sides.spared.has(path))
-  const open = returned.written.filter((path) => workers?.has(path))
+  const open = returned.written.filter((path) => workers.has(path))
   if (open.length > 0) warnings.push(`a process still has ${someOf(open)} open for writing, so fetch again when it has ended`)
   const state = isStillRunning || lacksCopy || open.length > 0 ? 'unfinished' : returned.state
   for (const entry of entries)

@@ -23,18 +23,24 @@ export interface LastJob {
 export interface Producer {
   /**
    * `download`, `watch`: an attached run with a download, without or with a watch. `follower`: a waiting `logs --download`.
-   * `unknown`: a detached command whose purpose or open files cannot be read. `worker`: any process that has a file open.
+   * `unknown`: a detached command whose purpose or open files cannot be read.
    */
-  kind: Purpose['role'] | 'unknown' | 'download' | 'watch' | 'follower' | 'worker'
-  /** Its job, program or process. */
+  kind: Purpose['role'] | 'unknown' | 'download' | 'watch' | 'follower'
+  /** Its job or program. */
   name: string
   /** A change time in the box, which sorts as text. Empty if it is unknown, so that every change is later. */
   beganAt: string
-  /** Whether the file is among its downloads or, for a detached command or a worker, open for writing. */
+  /** Whether the file is among its downloads or, for a detached command, open for writing. */
   claims: (path: string) => boolean
 }
 
-export const isDetached = ({ kind }: Producer): boolean => kind === 'job' || kind === 'server' || kind === 'unknown'
+/** Why a sync leaves a file. A `worker` is any process that has it open for writing. */
+export interface Writer {
+  kind: Producer['kind'] | 'worker'
+  name: string
+}
+
+export const isDetached = ({ kind }: Writer): boolean => kind === 'job' || kind === 'server' || kind === 'unknown'
 
 export interface ChangedFile {
   path: string
