@@ -1,11 +1,11 @@
 import { ConfigError } from '../contract.ts'
 import { versionProblem } from './sdk-version.ts'
 
-/** By default V8 lets the heap grow to four times its live size. With an SDK's code and parsed pages, that costs a large sweep about 80 MB. */
-const limitHeapGrowth = <T>(sdk: T): T => {
-  process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=50')
-  return sdk
-}
+/**
+ * By default V8 lets the heap grow to four times its live size. With an SDK's code and parsed pages, that costs a large sweep about 80 MB.
+ * Call it before the SDK loads, because a collection during the load sets the heap's limit for the first sweep.
+ */
+const limitHeapGrowth = (): void => process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=50')
 
 /**
  * Imports a cloud's SDK on first use. The SDKs are optional peer dependencies, so a missing one gets an error with the command to install it.
@@ -16,7 +16,8 @@ export const lazySdk = <T>(cloud: string, packages: readonly string[], load: () 
   const loadChecked = async (): Promise<T> => {
     const problem = packages.map((spec) => versionProblem(spec)).find((one) => one !== null)
     if (problem !== undefined) throw new ConfigError(`${problem} (with --global if Leasehold is installed globally)`)
-    return limitHeapGrowth(await load())
+    limitHeapGrowth()
+    return await load()
   }
   return () => {
     loaded ??= loadChecked().catch((error: NodeJS.ErrnoException) => {

@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest'
+import v8 from 'node:v8'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import manifest from '../../../package.json' with { type: 'json' }
 import { versionProblem } from '../../../src/providers/cloud/sdk-version.ts'
 import { lazySdk } from '../../../src/providers/cloud/sdk.ts'
@@ -12,4 +13,11 @@ it('loads an SDK with an exact version only in that version', async () => {
   const load = (version) => lazySdk('Daytona', [`@daytona/api-client@${version}`], async () => 'loaded')()
   await expect(load('0.1.0')).rejects.toThrow('npm install @daytona/api-client@0.1.0')
   expect(await load(manifest.devDependencies['@daytona/api-client'])).toBe('loaded')
+})
+
+it('limits the growth of the heap before an SDK loads', async () => {
+  const setFlags = vi.spyOn(v8, 'setFlagsFromString').mockReturnValue()
+  onTestFinished(() => setFlags.mockRestore())
+  const flagsAtLoad = await lazySdk('AWS', [], async () => setFlags.mock.calls.flat())()
+  expect(flagsAtLoad).toEqual(['--heap-growing-percent=50'])
 })
