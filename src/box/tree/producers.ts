@@ -43,7 +43,7 @@ interface OpenPaths {
 
 const readOpenPaths = async ({ session }: Turn): Promise<OpenPaths> => {
   const { output, problem } = await session.query('open', [])
-  if (problem !== null) throw new Error(`cannot check which files are open for writing in the box, so nothing was changed: ${problem}`)
+  if (problem !== null) throw new Error(`cannot check which files are open for writing in the box: ${problem}`)
   const [folder = '', state, ...fields] = output.toString().split('\n\0')
   const writers = new Map<string, Writer[]>()
   for (const file of parseOpenFiles(fields)) {
