@@ -51,6 +51,7 @@ const openWorld = () => {
     unfinished: [],
     session: null,
     job: null,
+    hasEndedJob: false,
     /** The results that a run was asked to bring home, and that have no copy here yet. */
     owed: [],
     /** A formatter: `read` takes a file's content, and `write` puts it back with a new line. It also installs a changed lockfile. */
@@ -94,6 +95,7 @@ const endJob = async (world) => {
   const { job } = world
   if (!job) return
   world.job = null
+  world.hasEndedJob = true
   const { rows, wasWarned } = await job.finish()
   // After a fetch, the first row is an ordinary file of the checkout, which a switch may replace.
   if (!job.wasFetched) expect(rows, "the job's rows").toBe(job.rows)
@@ -198,6 +200,7 @@ const useLibrary = async (world, { path, isEarly }) => {
   const isSomewhere = sh(world.root, `grep -rla ${line} there || :`) !== ''
   const { conflicts, notReturned } = await box.syncBack().catch((error) => {
     // A return fails once if a sync has replaced an ended job's files.
+    if (!world.hasEndedJob) throw error
     expect(error.message).toContain('a sync replaced')
     return box.syncBack()
   })
