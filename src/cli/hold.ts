@@ -156,7 +156,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
       if (at === 0) for (const warning of holdWarnings(session)) cli.warn(warning)
       if (at === 0 && hold.targetType === 'lease' && !flags.json)
         cli.say(
-          'a hold blocks only deletion, not expiry: a command can still start the box and change its contents, whereas "cp" reads it untouched',
+          'a hold blocks only deletion: the lease still expires, and commands can still change the box, whereas "cp" reads it untouched',
         )
       if (hold.warning !== undefined) cli.warn(hold.warning)
       const text = `Added hold ${hold.id} on ${hold.targetType} ${hold.targetID}${hold.until === null ? '' : ` until ${hold.until}`}.`

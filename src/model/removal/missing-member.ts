@@ -58,6 +58,6 @@ export const expiryCause = ({ expiry, endedAt, foundAt }: DirectEnd): string | n
 export const absenceCause = ({ providerReason, unanswered, ttlFiredAt, direct }: AbsenceFacts): string => {
   if (providerReason !== null) return `the provider terminated it (${providerReason})`
   if (unanswered) return 'a delete call was sent and had no answer'
-  if (ttlFiredAt !== null) return `the box's own TTL had passed at ${iso(ttlFiredAt)}`
+  if (ttlFiredAt !== null) return `the box's backstop was due at ${iso(ttlFiredAt)}`
   return (direct && expiryCause(direct)) ?? unknownCause
 }

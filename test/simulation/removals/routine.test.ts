@@ -85,7 +85,7 @@ eachStore('routine failures of a removal', (open) => {
       await one.restart()
       await one.advance(0)
       await expectClean(one)
-      expect(await receiptOf(one)).toContain("the box's own TTL had passed")
+      expect(await receiptOf(one)).toContain("the box's backstop was due at")
     })
 
     it.each(rescues)('keeps a disk that was %s after the box ended itself', async (_how, rescue) => {
