@@ -108,10 +108,10 @@ const cloud = async (stage: Stage): Promise<Cloud> => {
   const copy = field(await stage.run('admin', 'simulate', 'copy', held), 'id')
   gap()
   say(
-    'Now we leak a machine. The create call succeeds but returns an error, and listings lag by 4 s. Leasehold looks for the machine, does not find it, and creates another.',
+    'Now we leak a machine. The create call succeeds but returns an error, and listings lag by a minute. Leasehold looks for the machine, does not find it, and creates another.',
   )
   await stage.run('admin', 'simulate', 'fault', 'add', '--op', 'create', '--effect', 'error-after', '--count', '1')
-  await stage.run('admin', 'simulate', 'fault', 'add', '--op', 'list', '--effect', 'lag', '--for', '4s')
+  await stage.run('admin', 'simulate', 'fault', 'add', '--op', 'list', '--effect', 'lag', '--for', '1m')
   const leased = field(await stage.run('warmup', '--backend', 'sim', '--slug', 'twice'), 'resource')
   await stage.run('admin', 'simulate', 'fault', 'clear')
   const { out } = await stage.run('admin', 'simulate', 'list')

@@ -65,7 +65,7 @@ export const populate = async (stage: Stage, labels: Record<string, string> = { 
   // A create that succeeds but reports an error, in an account whose listings lag, leaves its first machine behind.
   const anywhere = { page: null, location: null, kind: null }
   cloud.addFault({ operation: 'create', effect: 'error-after', count: 2, lengthMs: null, ...anywhere })
-  cloud.addFault({ operation: 'list', effect: 'lag', count: null, lengthMs: 4000, ...anywhere })
+  cloud.addFault({ operation: 'list', effect: 'lag', count: null, lengthMs: 60_000, ...anywhere })
   await Promise.all(['deploy-test', 'migration-check'].map((slug) => lease({ slug, labels, createAttemptID: `cat_${hex(16)}` })))
   cloud.clearFaults()
   cloud.close()
