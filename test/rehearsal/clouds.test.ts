@@ -30,8 +30,7 @@ beforeAll(async () => {
   prefix = mkdtempSync(join(tmpdir(), 'lh-first-run-'))
   const sdks = guides.flatMap((provider) => /npm install --global (.*)/.exec(firstRunOf(provider))?.[1].split(' ') ?? [])
   const pinned = sdks.map((name) => (name in manifest.devDependencies ? `${name}@${manifest.devDependencies[name]}` : name))
-  const script =
-    'npm pack --pack-destination "$0"; rm -rf dist; cd "$0"; npm install --prefix . --no-audit --prefer-offline ./leasehold-*.tgz "$@"'
+  const script = 'npm pack --pack-destination "$0"; rm -rf dist; cd "$0"; npm install --prefix . --no-audit ./leasehold-*.tgz "$@"'
   await promisify(execFile)('sh', ['-ec', script, prefix, ...pinned], { cwd: checkout })
 }, slow.timeout)
 afterAll(() => rmSync(prefix, { recursive: true }))
