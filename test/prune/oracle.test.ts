@@ -175,13 +175,11 @@ serviceOr(
   }
 
   describe('on a paused node, which starts no containers', () => {
-    const setAvailability = async (to: string): Promise<void> =>
-      void (await swarm.docker(['node', 'update', '--availability', to, swarm.node(1).hostname]))
-    beforeAll(() => setAvailability('pause'))
+    beforeAll(() => swarm.node(1).setAvailability('pause'))
     afterAll(async () => {
       // Their images do not exist, so an active node would keep trying to pull them.
       for (const { ID } of all(await list<LiveObject>('/services'))) await context.swarm.services.remove(ID, context)
-      await setAvailability('active')
+      await swarm.node(1).setAvailability('active')
     })
 
     it('converts services, networks, configs, secrets and volumes as it does, object by object', async () => {

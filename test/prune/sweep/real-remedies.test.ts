@@ -46,9 +46,9 @@ serviceOr(
     const writers = async () => (await docker(['ps', '-f', `volume=${name}_data`, '--format', '{{.Names}}'])).split('\n').filter(Boolean)
     const containerOf = async (key: string) => (await writers()).find((one) => one.startsWith(`${name}_${key}.`))
     const error = async () => (await w.prune().service.application(name)).error
-    await swarm.docker(['node', 'update', '--availability', 'pause', swarm.node(1).hostname])
+    await swarm.node(1).setAvailability('pause')
     await w.deploy(stack('app'), 1, { policy })
-    await swarm.docker(['node', 'update', '--availability', 'active', swarm.node(1).hostname])
+    await swarm.node(1).setAvailability('active')
     await w.pass()
     return {
       ...w,
@@ -114,22 +114,20 @@ serviceOr(
         (await swarm.node(node).docker(['exec', await containerOn(node), ...command])).trim()
       return sql({ ...w, exec }, 'app', text)
     }
-    const setAvailability = (node: number, value: string) =>
-      swarm.docker(['node', 'update', '--availability', value, swarm.node(node).hostname])
     const shown = async () => (await w.prune().service.application('back')).releases[0]
     const events = async () => (await toldOf(w.context.store, 'back')).filter((code) => code === 'application.service-moved').length
     await fill(w)
-    await setAvailability(2, 'drain')
+    await swarm.node(2).setAvailability('drain')
     await query(1, 'create table orders as select 101')
-    await setAvailability(2, 'active')
+    await swarm.node(2).setAvailability('active')
     await w.pass()
 
     await swarm.node(2).docker(['tag', postgres.image, 'test-postgres:next'])
     await swarm.node(1).docker(['tag', postgres.image, 'test-postgres:next'])
-    await setAvailability(1, 'pause')
+    await swarm.node(1).setAvailability('pause')
     await w.push(w.stack('app', { image: 'test-postgres:next' }))
     expect(await query(2, 'select count(*) from orders')).toBe('100')
-    await setAvailability(1, 'active')
+    await swarm.node(1).setAvailability('active')
     await w.pass()
     const [{ text }] = (await shown()).notes
     expect([text, await events()]).toEqual([mentions(`was written on node ${swarm.node(1).hostname}`), 2])
@@ -166,10 +164,10 @@ serviceOr(
     const commit = (compose: object) => w.repo.commit({ ...w.filesOf('hand', compose), ...releases })
 
     writeFileSync(join(w.scratch.folder, 'hand.yml'), JSON.stringify(stack()))
-    await swarm.docker(['node', 'update', '--availability', 'pause', swarm.node(1).hostname])
+    await swarm.node(1).setAvailability('pause')
     await swarm.docker(['stack', 'deploy', '--resolve-image', 'never', '-c', join(w.scratch.folder, 'hand.yml'), 'hand'])
     await w.running(3)
-    await swarm.docker(['node', 'update', '--availability', 'active', swarm.node(1).hostname])
+    await swarm.node(1).setAvailability('active')
     await fill(on(2))
     const container = await containerOn(2)
 

@@ -112,10 +112,9 @@ for (const engine of ['installed', '26'] as const)
         const allow = { networks: ['host', 'bridge'], hostPaths: [w.scratch.folder] }
         w.declare(...rows.map(({ name }) => ({ name, policy: { prune: true, pruneVolumes: true }, more: { allow } })))
         // The controller's clock is over an hour ahead, so a one-off task that the first check saw running would count as a server.
-        const node = (await swarm.docker(['node', 'ls', '-q'])).trim()
-        await swarm.docker(['node', 'update', '--availability', 'pause', node])
+        await swarm.node(1).setAvailability('pause')
         await w.pass()
-        await swarm.docker(['node', 'update', '--availability', 'active', node])
+        await swarm.node(1).setAvailability('active')
         expect((await w.prune().service.applications()).flatMap((one) => (one.error === null ? [] : [one.error, one.faults]))).toEqual([])
         await allHave(
           rows.flatMap((row) => [...(isTask(row) ? [] : [row.name]), `${row.name}-old`]),

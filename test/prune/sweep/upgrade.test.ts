@@ -153,12 +153,10 @@ serviceOr(
     onTestFinished(() => w.close(), 120_000)
     const app = w.service({ volumes: ['data:/data'] })
     const job = { ...app, command: ['sh', '-c', 'exit 0'], deploy: { mode: 'replicated-job' } }
-    const setAvailability = (node: number, value: string) =>
-      swarm.docker(['node', 'update', '--availability', value, swarm.node(node).hostname])
-    await setAvailability(1, 'pause')
+    await swarm.node(1).setAvailability('pause')
     await w.deploy({ services: { app, worker: app, job }, volumes: { data: {} } }, 2)
     await w.polled(async () => (await w.tasks()).includes('complete'), 'the job has completed')
-    await setAvailability(1, 'active')
+    await swarm.node(1).setAvailability('active')
     await w.pass()
     const taskIds = async () => (await swarm.get('/tasks')).map(({ ID }) => ID).toSorted()
     const before = await taskIds()
@@ -172,7 +170,7 @@ serviceOr(
     expect([writes, await taskIds(), plan.changes, plan.refused]).toEqual([[], before, false, []])
     expect(await shown()).toMatchObject({ sync: 'synced', drift: 'none', error: null, releases: [{ notes: [] }] })
 
-    await setAvailability(2, 'drain')
+    await swarm.node(2).setAvailability('drain')
     await w.passUntil(async () => (await shown()).releases[0].notes.length === 2, 'both servers are reported')
     expect((await shown()).releases[0].notes[0].text).toEqual(mentions('up_app', '--availability active', swarm.node(2).hostname))
     expect((await toldOf(w.context.store, 'up')).filter((code) => code === 'application.service-moved')).toHaveLength(2)

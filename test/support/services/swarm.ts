@@ -16,6 +16,7 @@ export interface LabNode {
   socket: string
   hostname: string
   docker: Swarm['docker']
+  setAvailability: (availability: 'active' | 'pause' | 'drain') => Promise<string>
   /** Ends its dockerd. After SIGKILL its containers run on. */
   kill: (signal: 'SIGTERM' | 'SIGKILL') => Promise<void>
   restart: () => Promise<void>
@@ -95,10 +96,12 @@ export const swarmAt = ({ nodes, variables, stop }: Awaited<ReturnType<typeof la
     docker: dockerAt(socket),
     node(which) {
       const at = join(root, `n${which}/docker.sock`)
+      const hostname = `${environment.LABNAME}${which}`
       return {
         socket: at,
-        hostname: `${environment.LABNAME}${which}`,
+        hostname,
         docker: dockerAt(at),
+        setAvailability: (availability) => dockerAt(socket)(['node', 'update', '--availability', availability, hostname]),
         async kill(signal) {
           const pid = Number(readFileSync(join(root, `n${which}/pid`), 'utf8'))
           process.kill(pid, signal)
