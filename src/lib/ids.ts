@@ -1,5 +1,5 @@
 /** Makers of identifiers. Randomness lives here and nowhere in the model. */
-import { randomBytes, randomFillSync, randomInt } from 'node:crypto'
+import { randomBytes, randomInt } from 'node:crypto'
 
 const letters = 'abcdefghijklmnopqrstuvwxyz'
 const alphanumerics = `${letters}0123456789`
@@ -11,19 +11,7 @@ export const letterFirst = (length: number): string => {
   return text
 }
 
-// Buffered, because a mass expiry makes a dozen ids per lease, and small random reads took a quarter as long as its statements.
-const pool = Buffer.alloc(4096)
-let used = pool.length
-
-/** At most 4096 bytes. */
-export const hex = (bytes: number): string => {
-  if (used + bytes > pool.length) {
-    randomFillSync(pool)
-    used = 0
-  }
-  used += bytes
-  return pool.toString('hex', used - bytes, used)
-}
+export const hex = (bytes: number): string => randomBytes(bytes).toString('hex')
 
 // Never reset, so interleaved transactions with different timestamps each keep their order. 26 bits, starting low.
 let counter = randomInt(2 ** 20)

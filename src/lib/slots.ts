@@ -4,6 +4,8 @@ export interface Slots {
   isFull(): boolean
   /** @returns a function that frees the slot. @throws the reason of `signal` */
   take(signal: AbortSignal): Promise<() => void>
+  /** Does `work` in a slot. @throws the reason of `signal`, if it aborts before a slot is free */
+  run<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T>
 }
 
 export const createSlots = (count: number): Slots => {
@@ -14,7 +16,7 @@ export const createSlots = (count: number): Slots => {
     if (next) next()
     else free += 1
   }
-  return {
+  const slots: Slots = {
     isFull: () => free === 0,
     async take(signal) {
       signal.throwIfAborted()
@@ -36,5 +38,14 @@ export const createSlots = (count: number): Slots => {
       signal.addEventListener('abort', leave, { once: true })
       return await turn.promise
     },
+    async run(signal, work) {
+      await slots.take(signal)
+      try {
+        return await work()
+      } finally {
+        release()
+      }
+    },
   }
+  return slots
 }

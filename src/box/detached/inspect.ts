@@ -1,9 +1,9 @@
 /** Reads what a client must know before it saves a detached command's files and releases its box. */
 import { posix } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { shellScript } from '../../lib/shell-script.ts'
 import type { Connection } from '../connection.ts'
 import { runScript } from '../script.ts'
-import { someOf } from '../transfer/report.ts'
 import { changeTimeOf } from '../transfer/stale.ts'
 import { placesOf } from './index.ts'
 import { type Overwritten, parseOverwritten } from './overwritten.ts'

@@ -1,10 +1,10 @@
 /** Which files the box's processes have open for writing. A sync and `logs --download` both ask `open-files.sh`. */
 import { posix } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { shellScript } from '../../lib/shell-script.ts'
 import type { Connection } from '../connection.ts'
 import { runScript } from '../script.ts'
 import { isAmongDownloads, isWithin } from '../transfer/paths.ts'
-import { someOf } from '../transfer/report.ts'
 
 export interface OpenFile {
   path: string

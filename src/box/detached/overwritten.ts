@@ -1,5 +1,5 @@
 /** The box's list of a job's files that syncs have replaced, and what a download or a fetch says about them. */
-import { someOf } from '../transfer/report.ts'
+import { someOf } from '../../lib/counted.ts'
 import { copyUnsavedAdvice } from '../tree/unsaved-edits.ts'
 
 export interface Overwritten {

@@ -5,7 +5,7 @@
 import { chmodSync, constants, existsSync, lstatSync, readdirSync, realpathSync, renameSync, statSync } from 'node:fs'
 import { basename, dirname, join, posix } from 'node:path'
 import { pipeline, Readable } from 'node:stream'
-import { counted } from '../../lib/counted.ts'
+import { counted, someOf } from '../../lib/counted.ts'
 import { hex } from '../../lib/ids.ts'
 import { makeFolder } from '../../lib/make-folder.ts'
 import { BoxError } from '../errors.ts'
@@ -15,7 +15,7 @@ import { batched, endOfArchive, fileEntry, folderEntry, textEntry } from './arch
 import { chooseCompression, compressionFunctions, compressor, listCompressors } from './compression.ts'
 import { download, isSame } from './download.ts'
 import { mergeFunctions, staged } from './merge.ts'
-import { someOf, type Transferred } from './report.ts'
+import { type Transferred } from './report.ts'
 import { fileMode, withStage } from './stage.ts'
 
 /** `isWhole` is false if a file changed while it was read. */

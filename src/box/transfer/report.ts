@@ -1,5 +1,5 @@
 /** What a transfer reports. */
-import { counted } from '../../lib/counted.ts'
+import { counted, someOf } from '../../lib/counted.ts'
 import type { Reporter } from '../context.ts'
 import { BoxError } from '../errors.ts'
 
@@ -16,12 +16,6 @@ export const reportTransfer = (reporter: Reporter, { summary, warnings }: Transf
 
 export const replacedWarning =
   'a sync from another checkout or branch replaced files in the box, so this result may not be that of your code'
-
-const named = 10
-
-/** The first few names, and how many more there are. */
-export const someOf = (names: readonly string[]): string =>
-  names.slice(0, named).join(', ') + (names.length > named ? ` and ${names.length - named} more` : '')
 
 /** Null if nothing returned. */
 export const returnedText = ({ written, deleted }: { written: string[]; deleted: string[] }, noun: string): string | null => {

@@ -1,7 +1,7 @@
 /** Finds downloaded files that an earlier use of a box left there. */
+import { someOf } from '../../lib/counted.ts'
 import { messageOf } from '../../client/errors.ts'
 import { runScript, type Shell } from '../script.ts'
-import { someOf } from './report.ts'
 
 /** The time of a file's last change, which no program can set, as text that sorts by time. No path contains `//`. */
 const statOptions = `export TZ=UTC0

@@ -2,10 +2,10 @@
 import { createHash } from 'node:crypto'
 import { cpSync, lstatSync, readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { newBackupFolder, writeWhole } from '../../store/rescued.ts'
 import type { Environment } from '../context.ts'
 import { gitIn } from '../transfer/git.ts'
-import { someOf } from '../transfer/report.ts'
 
 /** Where work is saved on this machine. */
 export interface Keeping {

@@ -1,11 +1,11 @@
 /** Finds the work in a box that a sync would replace, and plans its archive. */
+import { someOf } from '../../lib/counted.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
 import { archiveLimits, archivesToDelete } from '../../model/repo/archives.ts'
 import { compareFile } from '../../model/repo/compare.ts'
 import { type Signature, sizeOf, type SyncSteps } from '../../model/repo/sync.ts'
 import { unsavedPaths } from '../../model/repo/unsaved.ts'
 import { hashOf } from '../transfer/archive.ts'
-import { someOf } from '../transfer/report.ts'
 import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { stateFolder } from './box-list.ts'
 import { commitsInBox, fetchCommand } from './commits.ts'

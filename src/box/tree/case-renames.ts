@@ -1,12 +1,12 @@
 /** Returns a rename of only the case to a disk that ignores case, where deleting the old name would delete the file. */
 import { lstatSync, readdirSync, renameSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { hex } from '../../lib/ids.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
 import { type Hash, isRegularOrAbsent, isSameFile } from '../../model/repo/compare.ts'
 import { foldersOf, parentOf } from '../../model/repo/sync.ts'
 import { gitIn } from '../transfer/git.ts'
-import { someOf } from '../transfer/report.ts'
 import { foldCase, nameChecker } from '../transfer/stage.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import type { Change, Sides } from './changes.ts'

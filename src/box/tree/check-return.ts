@@ -1,7 +1,7 @@
 /** Checks a return against the record of its sync: the branch, and the base that was sent. */
+import { someOf } from '../../lib/counted.ts'
 import { checkBase, findDoubt } from '../../model/repo/return-check.ts'
 import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
-import { someOf } from '../transfer/report.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { readHead, relationTo } from './head.ts'
 import type { SyncRecord } from './record.ts'

@@ -1,7 +1,7 @@
 /** Detects an image that has its own copy of the project, which a command may use instead of the synced files. */
 import { posix } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { isRegular, type Signature } from '../../model/repo/sync.ts'
-import { someOf } from '../transfer/report.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
 import type { SyncSession } from './session.ts'

@@ -1,11 +1,11 @@
 /** Names and saves what a command wrote in the tree, and `--sync-back` does not write to the checkout. */
 import { posix } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { messageOf } from '../../client/errors.ts'
 import { isSameFile } from '../../model/repo/compare.ts'
 import { mayBeMoved, writerOf } from '../../model/repo/returning.ts'
 import { isRegular, type Signature } from '../../model/repo/sync.ts'
 import { newBackupFolder } from '../../store/rescued.ts'
-import { someOf } from '../transfer/report.ts'
 import type { Keeping } from './backup.ts'
 import { isOwnPath, isTreePath } from './box-list.ts'
 import { localHash, type Sides, type Withheld } from './changes.ts'

@@ -4,11 +4,11 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { foldersOf, isRegular } from '../../model/repo/sync.ts'
 import { replaceFile } from '../../store/replace-file.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import { isAmongDownloads } from '../transfer/paths.ts'
-import { someOf } from '../transfer/report.ts'
 import { isOwnPath } from './box-list.ts'
 import { fetchText, pathsOnlyInBox } from './only-in-box.ts'
 import { listTree } from './read-box.ts'

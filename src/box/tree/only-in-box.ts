@@ -1,7 +1,7 @@
 /** Names the files of earlier commands that the checkout lacks. A generator may skip a file that an earlier run has made. */
+import { someOf } from '../../lib/counted.ts'
 import { coveringPaths, wasPlaced } from '../../model/repo/returning.ts'
 import { isRegular } from '../../model/repo/sync.ts'
-import { someOf } from '../transfer/report.ts'
 import { localHash, type Sides } from './changes.ts'
 import { copyCommand } from './copy-advice.ts'
 import type { NotReturned } from './left-behind.ts'

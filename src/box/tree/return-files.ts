@@ -1,11 +1,12 @@
 /** Applies the edits that were made in a box to the checkout. */
 import { chmodSync, cpSync, lstatSync, mkdirSync, readdirSync, renameSync, rmdirSync, unlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { isRegularOrAbsent, isSameFile } from '../../model/repo/compare.ts'
 import { foldersOf, type Sent, type Signature } from '../../model/repo/sync.ts'
 import { newBackupFolder, writeWhole } from '../../store/rescued.ts'
 import type { Incomplete } from '../detached/overwritten.ts'
-import { afterChanges, returnedText, someOf, type Transferred } from '../transfer/report.ts'
+import { afterChanges, returnedText, type Transferred } from '../transfer/report.ts'
 import { fileMode, withStage } from '../transfer/stage.ts'
 import { type Backup, backUp, backupWarnings, type Keeping } from './backup.ts'
 import { applyCaseRenames, caseRenameWarnings, pairCaseRenames } from './case-renames.ts'

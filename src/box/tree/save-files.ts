@@ -1,9 +1,9 @@
 /** Saves files of a box outside the checkout, where no test runner collects them. */
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { type Signature, sizeOf } from '../../model/repo/sync.ts'
 import { writeWhole } from '../../store/rescued.ts'
-import { someOf } from '../transfer/report.ts'
 import { byteSize } from '../transfer/work-tree.ts'
 import { type OnFile, readLatest } from './read-box.ts'
 import type { SyncSession } from './session.ts'

@@ -1,8 +1,8 @@
 /** A sync first copies the unsaved results that it would replace out of the box, and ends the entry of an unfinished `--sync-back`. */
+import { someOf } from '../../lib/counted.ts'
 import { isLink, isRegular, type Signature } from '../../model/repo/sync.ts'
 import { afterSync, type IgnoreRules, mayHaveCreated, type UnsavedEdits, wholeTree } from '../../model/repo/unsaved.ts'
 import { newBackupFolder } from '../../store/rescued.ts'
-import { someOf } from '../transfer/report.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import type { BoxEdits } from './box-edits.ts'

@@ -1,8 +1,8 @@
 /** Takes the files that a running command may be producing out of a sync. */
+import { someOf } from '../../lib/counted.ts'
 import { decideProduced, isDetached, type ProducedAction, stepsWithout, type Writer } from '../../model/repo/producing.ts'
 import type { Signature } from '../../model/repo/sync.ts'
 import { hashOf } from '../transfer/archive.ts'
-import { someOf } from '../transfer/report.ts'
 import { sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { hashPossibleEquals } from './box-edits.ts'
 import { localHash } from './changes.ts'

@@ -1,9 +1,9 @@
 /** Compares the work tree and the box with what was sent. */
 import { readlinkSync, realpathSync } from 'node:fs'
 import { join, relative } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import { type ChangeTimes, foldersOf, isFolder, parentOf, type Sent, type Signature } from '../../model/repo/sync.ts'
 import { hashOf, isLfsPointer } from '../transfer/archive.ts'
-import { someOf } from '../transfer/report.ts'
 import { sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import type { SyncSession } from './session.ts'
 

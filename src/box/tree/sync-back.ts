@@ -1,4 +1,5 @@
 /** The one way home for a box's edits: checks them against the sync's record, saves the box's commits, and returns its files. */
+import { someOf } from '../../lib/counted.ts'
 import { messageOf } from '../../client/errors.ts'
 import { isDetached, type Producer } from '../../model/repo/producing.ts'
 import { checkBase } from '../../model/repo/return-check.ts'
@@ -7,7 +8,6 @@ import { editsBelongTo } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { afterFetch, excludesForFetch, type UnsavedEdits, unsavedPaths, wholeTree } from '../../model/repo/unsaved.ts'
 import type { Shell } from '../script.ts'
-import { someOf } from '../transfer/report.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { checkAbandoned, findAbandoned, killAdvice } from './abandoned.ts'
 import type { Keeping } from './backup.ts'

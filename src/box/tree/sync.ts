@@ -1,7 +1,7 @@
 /** `--sync`: makes the box's working folder match the work tree. */
 import { rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { counted } from '../../lib/counted.ts'
+import { counted, someOf } from '../../lib/counted.ts'
 import { hex } from '../../lib/ids.ts'
 import { type Head, withReplacement } from '../../model/repo/return-check.ts'
 import type { Baseline } from '../../model/repo/returning.ts'
@@ -10,7 +10,7 @@ import { changesInstallFile, foldersOf, type SyncSteps } from '../../model/repo/
 import type { Shell } from '../script.ts'
 import { fileEntry, folderEntry } from '../transfer/archive.ts'
 import { staged } from '../transfer/merge.ts'
-import { someOf, type Transferred } from '../transfer/report.ts'
+import { type Transferred } from '../transfer/report.ts'
 import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { checkAbandoned } from './abandoned.ts'
 import { readBaseline } from './baseline.ts'

@@ -1,10 +1,10 @@
 /** A sync copies the files of a failed download before it replaces them, because a later `cp` would bring the synced version. */
 import { posix } from 'node:path'
+import { someOf } from '../../lib/counted.ts'
 import type { Signature } from '../../model/repo/sync.ts'
 import { leftAfterCopy, pathsToDownload } from '../../model/repo/unsaved.ts'
 import { newBackupFolder } from '../../store/rescued.ts'
 import { isInDownload } from '../transfer/paths.ts'
-import { someOf } from '../transfer/report.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import { findAbandoned } from './abandoned.ts'
 import { saveFiles } from './save-files.ts'

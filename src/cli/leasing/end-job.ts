@@ -1,6 +1,6 @@
 /** What `logs --follow` does with `--download` and `--stop`, and what it tells the user about a box that stays. */
+import { someOf } from '../../lib/counted.ts'
 import { openFilesText } from '../../box/detached/open-files.ts'
-import { someOf } from '../../box/transfer/report.ts'
 import { newDownloadFolder } from '../../box/tree/pairing.ts'
 import { copyUnsavedAdvice } from '../../box/tree/unsaved-edits.ts'
 import { type Collected, collectJob, decideJobEnd, type JobBox, otherResults, thenDelete } from '../../leasing/collect.ts'

@@ -1,5 +1,6 @@
 /** `stop` with several leases or `--mine`. */
 import type { Command } from 'commander'
+import { eachBounded } from '../../lib/bounded.ts'
 import { isEndless } from '../../leasing/mode.ts'
 import type { Session } from '../../leasing/session.ts'
 import { unsavedWarning } from '../../leasing/unreturned.ts'
@@ -89,22 +90,19 @@ const stopEach = async (
   stopOne: StopOne,
 ): Promise<void> => {
   const [results, failures] = [[] as unknown[], [] as number[]]
-  const queue = identifiers.entries()
-  const work = async (): Promise<void> => {
-    for (const [at, identifier] of queue) {
-      const one: Cli = {
-        ...cli,
-        session: () => Promise.resolve(session),
-        waiting: (_flags, _text, promise) => promise,
-        show: (_flags, value, forPeople) => void (results[at] = flags.json ? value : forPeople(value)),
-      }
-      await stopOne(one, flags, identifier).catch((error: unknown) => {
-        failures[at] = asCliError(error)?.exitCode ?? exitCodes.failure
-        cli.say(`${identifier}: ${messageOf(error)}`)
-      })
+  const work = eachBounded([...identifiers.entries()], atOnce, async ([at, identifier]) => {
+    const one: Cli = {
+      ...cli,
+      session: () => Promise.resolve(session),
+      waiting: (_flags, _text, promise) => promise,
+      show: (_flags, value, forPeople) => void (results[at] = flags.json ? value : forPeople(value)),
     }
-  }
-  await cli.waiting(flags, `Stopping ${counted(identifiers.length, 'lease')}`, Promise.all(Array.from({ length: atOnce }, work)))
+    await stopOne(one, flags, identifier).catch((error: unknown) => {
+      failures[at] = asCliError(error)?.exitCode ?? exitCodes.failure
+      cli.say(`${identifier}: ${messageOf(error)}`)
+    })
+  })
+  await cli.waiting(flags, `Stopping ${counted(identifiers.length, 'lease')}`, work)
   cli.show(flags, results.filter(Boolean), (texts) => texts.join(''))
   cli.exitCode = failures.find(Boolean) ?? exitCodes.ok
 }

@@ -1,4 +1,5 @@
 /** Reads leased and retained machines by id, and fails the leases whose machine is gone or has ended for good. */
+import { eachBounded } from '../../lib/bounded.ts'
 import { admit } from '../budget/admit.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import { confirmAfterMs, decideCheck, type MachineRead } from '../../model/lease/check.ts'
@@ -125,18 +126,17 @@ export const checkMachines = async (
   signal: AbortSignal,
 ): Promise<Reads> => {
   const reads: Reads = { answered: 0, error: undefined }
-  const queue = refs.values()
-  const work = async (): Promise<void> => {
-    for (const ref of queue) {
-      if (signal.aborted) return
-      try {
-        await checkMachine(context, checked, ref, reads, signal)
-      } catch (error) {
-        if (error instanceof WaitsForBudget) return context.store.write((tx) => checkBy(tx, checked.backend, error.until))
-        context.log.warn({ ref, error: errorText(error) }, 'could not check the machine of a lease')
-      }
+  let isOverBudget = false
+  await eachBounded(refs, concurrentReads, async (ref) => {
+    if (signal.aborted || isOverBudget) return
+    try {
+      await checkMachine(context, checked, ref, reads, signal)
+    } catch (error) {
+      if (!(error instanceof WaitsForBudget))
+        return context.log.warn({ ref, error: errorText(error) }, 'could not check the machine of a lease')
+      isOverBudget = true
+      await context.store.write((tx) => checkBy(tx, checked.backend, error.until))
     }
-  }
-  await Promise.all(Array.from({ length: Math.min(concurrentReads, refs.length) }, work))
+  })
   return reads
 }

@@ -2,6 +2,7 @@
  * The periodic check of active leases, independent of sweeps. One listing per location clears most machines; only those that it does not show are
  * read by id. A listing therefore never fails a lease, and a failed one only costs more reads.
  */
+import { eachBounded } from '../../lib/bounded.ts'
 import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -129,17 +130,14 @@ export const createLeaseChecks = (context: EngineContext, intervalMs: number): L
   }
   const run = async (): Promise<void> => {
     const now = await store.now()
-    const due = (await store.read((session) => backendsToCheck(session, now))).values()
-    const work = async (): Promise<void> => {
-      for (const backend of due) {
-        const id = `${backend.project}/${backend.name}`
-        if (signal.aborted || inProgress.has(id)) continue
-        inProgress.add(id)
-        await check(backend).catch(report)
-        inProgress.delete(id)
-      }
-    }
-    await Promise.all(Array.from({ length: concurrentBackends }, work))
+    const due = await store.read((session) => backendsToCheck(session, now))
+    await eachBounded(due, concurrentBackends, async (backend) => {
+      const id = `${backend.project}/${backend.name}`
+      if (signal.aborted || inProgress.has(id)) return
+      inProgress.add(id)
+      await check(backend).catch(report)
+      inProgress.delete(id)
+    })
   }
   return { ...task, run }
 }

@@ -1,4 +1,5 @@
 /** Chooses where an attempt creates its box. */
+import { someOf } from '../../lib/counted.ts'
 import { freeHosts } from '../../model/host.ts'
 import { capacityMemoryMs, nextPlacement, type Placement } from '../../model/provision/machine.ts'
 import { type RejectedPlacement, withSpotRules } from '../../model/provision/spot.ts'
@@ -67,7 +68,6 @@ const mostNamed = 10
 export const refusedText = async (session: Session, work: ProvisionWork, last: Refusal & { code: string }): Promise<string> => {
   const refusals = [...rejectedPlacements(work), last]
   const slugs = work.lease && refusals.some(({ code }) => code === 'quota') ? await occupyingSlugs(session, work.lease) : []
-  const more = slugs.length > mostNamed ? ` and ${slugs.length - mostNamed} more` : ''
-  const own = slugs.length === 0 ? '' : `. Your other leases on this backend: ${slugs.slice(0, mostNamed).join(', ')}${more}`
+  const own = slugs.length === 0 ? '' : `. Your other leases on this backend: ${someOf(slugs, mostNamed)}`
   return refusalsText(refusals) + own
 }

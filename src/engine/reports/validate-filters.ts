@@ -3,6 +3,7 @@
  * records are valid too, such as a deleted project, a drained backend or the owner of an old lease.
  */
 import { sql, type RawBuilder } from 'kysely'
+import { someOf } from '../../lib/counted.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseholdLabel } from '../../model/labels/index.ts'
 import { parseLabel, type ReportFilter } from '../../model/reports/filter.ts'
@@ -25,9 +26,7 @@ export interface Filters extends ReportFilter {
 const most = 20
 const namesOf = (names: Iterable<string>): string[] => [...new Set(names)].toSorted()
 const listed = (names: readonly string[], none = 'available: none'): string =>
-  names.length === 0
-    ? none
-    : `available: ${names.slice(0, most).join(', ')}${names.length > most ? ` and ${names.length - most} more` : ''}`
+  names.length === 0 ? none : `available: ${someOf(names, most)}`
 
 const refuse = (field: string, name: string, what: string, available: readonly string[], none?: string): never => {
   throw new LeaseholdError('bad_request', `${field}: ${what} ${JSON.stringify(name)} is known here; ${listed(available, none)}`)

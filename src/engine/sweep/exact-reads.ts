@@ -1,4 +1,5 @@
 /** Reads by id the resources that the ledger expects but a listing did not show. Only such a read turns "not listed" into "absent". */
+import { eachBounded } from '../../lib/bounded.ts'
 import { readsNeeded } from '../../model/sweep/inventory.ts'
 import type { ExactRead } from '../../model/sweep/missing.ts'
 import type { ScopeId } from '../../model/ids.ts'
@@ -41,18 +42,15 @@ export const explainUnseen = async (work: SweepWork, expected: Expected, signal:
   const needed = readsNeeded(expected)
   const asked = expected.unseen.slice(0, mostReads)
   const end = performance.now() + budgetMs
-  let next = 0
   let absent = 0
   let unexplained = 0
-  const worker = async (): Promise<void> => {
-    while (next < asked.length && absent < needed && asked.length - unexplained >= needed && performance.now() < end && !signal.aborted) {
-      const unseen = asked[next++] as Unseen
-      const read = await readExactly(work, unseen, signal)
-      reads.set(unseen.instance.id, read)
-      if (read === 'absent') absent++
-      else unexplained++
-    }
-  }
-  await Promise.all(Array.from({ length: Math.min(atOnce, asked.length) }, worker))
+  await eachBounded(asked, atOnce, async (unseen) => {
+    const isDecided = absent >= needed || asked.length - unexplained < needed
+    if (isDecided || performance.now() >= end || signal.aborted) return
+    const read = await readExactly(work, unseen, signal)
+    reads.set(unseen.instance.id, read)
+    if (read === 'absent') absent++
+    else unexplained++
+  })
   return reads
 }

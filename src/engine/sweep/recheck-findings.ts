@@ -4,6 +4,7 @@
  * still exists stays reported, but is never deleted on the evidence of an old listing (I5).
  */
 import { sql } from 'kysely'
+import { eachBounded } from '../../lib/bounded.ts'
 import { redact } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Inventory } from '../../model/sweep/inventory.ts'
@@ -149,27 +150,23 @@ export const recheckFindings = async (
     members: members.filter((one) => !isInUse(one, records, work.provider.ownerKind) && isManaged(row, one, records)),
   }))
   let reads = 0
-  let next = 0
-  const worker = async (): Promise<void> => {
-    while (next < asked.length && !signal.aborted) {
-      const { row, members } = asked[next++] as (typeof asked)[number]
-      const listed = targets.has(row.target_id)
-      if (reads + members.length > mostReads) {
-        // Members that were not read count as hidden.
-        if (listed) rechecks.set(row.id, { why: `${members.map(nameOf).join(', ')} has not been looked up yet`, hidden: true, members })
-        continue
-      }
-      reads += members.length
-      const still: Recheck[] = []
-      for (const member of members) {
-        // If the whole group is unlisted, one remaining member is enough.
-        if (!listed && still.length > 0) break
-        const one = await readOne(work, scope, { ref: row.ref, installation: context.installation.installation_id }, member, signal)
-        if (one !== null) still.push(one)
-      }
-      rechecks.set(row.id, together(still))
+  await eachBounded(asked, atOnce, async ({ row, members }) => {
+    if (signal.aborted) return
+    const listed = targets.has(row.target_id)
+    if (reads + members.length > mostReads) {
+      // Members that were not read count as hidden.
+      if (listed) rechecks.set(row.id, { why: `${members.map(nameOf).join(', ')} has not been looked up yet`, hidden: true, members })
+      return
     }
-  }
-  await Promise.all(Array.from({ length: Math.min(atOnce, asked.length) }, worker))
+    reads += members.length
+    const still: Recheck[] = []
+    for (const member of members) {
+      // If the whole group is unlisted, one remaining member is enough.
+      if (!listed && still.length > 0) break
+      const one = await readOne(work, scope, { ref: row.ref, installation: context.installation.installation_id }, member, signal)
+      if (one !== null) still.push(one)
+    }
+    rechecks.set(row.id, together(still))
+  })
   return rechecks
 }

@@ -2,7 +2,7 @@
  * Stops block removals because this database may not be the authoritative one. They are set automatically, and only an admin lifts them.
  */
 
-import { counted } from '../../lib/counted.ts'
+import { counted, someOf } from '../../lib/counted.ts'
 
 /** `elsewhere`: the database was started in a different location. `rewound`: a listing shows managed resources that its ledger lacks. */
 export type StopCode = 'elsewhere' | 'rewound'
@@ -66,8 +66,8 @@ const mostNamed = 20
 
 /** Names the boxes that only a forked copy knew. If the copy is a backup of a stopped database, that database knows them too. */
 export const leftByForkText = (left: readonly string[]): string => {
-  const more = left.length > mostNamed ? ` and ${left.length - mostNamed} more, listed in the installation.forked event` : ''
-  return `boxes created while removals were stopped may still exist: ${left.slice(0, mostNamed).join(', ')}${more}. Unless the original installation lists them, delete them at the provider`
+  const more = left.length > mostNamed ? ', listed in the installation.forked event' : ''
+  return `boxes created while removals were stopped may still exist: ${someOf(left, mostNamed)}${more}. Unless the original installation lists them, delete them at the provider`
 }
 
 /** A fork stores this as the error of each attempt that began while removals were stopped. Stored rows are matched by it, so do not edit it. */

@@ -12,7 +12,7 @@ import { credentialFor, type CredentialLine } from '../git/credentials.ts'
 import { defaultLimits, openRepository, type FetchResult, type Repository } from '../git/repository.ts'
 import type { GitCall, GitLimits } from '../git/run.ts'
 import { sopsDecrypter, type Decrypt } from '../sops.ts'
-import { createSlots, type Slots } from './slots.ts'
+import { createSlots, type Slots } from '../../lib/slots.ts'
 
 /** A fetch that began within this time is shared. */
 export const togetherMs = 1000

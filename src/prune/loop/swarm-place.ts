@@ -2,7 +2,7 @@
 import type { Swarm } from '../../providers/swarm/index.ts'
 import type { RecordsContext } from '../records/write.ts'
 import type { Snapshots } from './snapshots.ts'
-import type { Slots } from './slots.ts'
+import type { Slots } from '../../lib/slots.ts'
 import type { SwarmView } from './service.ts'
 import type { VolumeLocks } from './volume-locks.ts'
 

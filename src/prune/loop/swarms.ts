@@ -16,7 +16,7 @@ import { recordPlaces } from '../volumes/places.ts'
 import type { LoopContext } from './context.ts'
 import { createSnapshots } from './snapshots.ts'
 import { recordOwned, reportReplaced } from './owned.ts'
-import { createSlots } from './slots.ts'
+import { createSlots } from '../../lib/slots.ts'
 import { createVolumeLocks } from './volume-locks.ts'
 import type { SwarmPlace, FoundSwarm, Swarms } from './swarm-place.ts'
 

@@ -10,7 +10,7 @@ import { settle } from '../apply/settle.ts'
 import type { RecordsContext } from '../records/write.ts'
 import type { PlannedPart } from './plan.ts'
 import { rolloutRelease } from './rollout.ts'
-import type { Slots } from './slots.ts'
+import type { Slots } from '../../lib/slots.ts'
 import type { VolumeLocks } from './volume-locks.ts'
 
 export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVolumes'>, Required<Pick<ApplyInput, 'writerScope'>> {

@@ -1,5 +1,6 @@
 /** Reads what a backend still has in its account, before a move or the end of its removal. */
 import { sql } from 'kysely'
+import { someOf } from '../../../lib/counted.ts'
 import { iso } from '../../../lib/iso-time.ts'
 import { isLive } from '../../../model/lease/index.ts'
 import { openBoxText, type OpenBox } from '../../../model/leaving.ts'
@@ -126,6 +127,5 @@ export const whyNotLeaving = async (tx: Tx, backend: BackendRow, account: OldAcc
   const recorded = [...held, ...(await openBoxes(tx, backend)).map((box) => openBoxText(box, account.state))]
   const all = recorded.length === 0 && account.state === 'reached' ? [...account.obstacles, ...(await lateCreates(tx, backend))] : recorded
   if (all.length === 0) return null
-  const more = all.length > mostNamed ? [`and ${all.length - mostNamed} more`] : []
-  return [...all.slice(0, mostNamed), ...more].join('; ')
+  return someOf(all, mostNamed, '; ')
 }

@@ -5,6 +5,7 @@
  * Time is measured between the controller's own checks, never by task timestamps, so a node's clock cannot shorten a wait. A task's
  * age only decides whether its exit is reported.
  */
+import { someOf } from '../../../lib/counted.ts'
 import { nameIn, type LiveObject } from '../diff/observed.ts'
 import { valueAt } from '../document.ts'
 import { isUp } from '../health.ts'
@@ -24,8 +25,8 @@ const mostNamed = 3
 
 const whyWaiting = (waiting: readonly ServiceRollout[]): string => {
   const worstFirst = waiting.toSorted((a, b) => rolloutStates.indexOf(a.state) - rolloutStates.indexOf(b.state))
-  const named = worstFirst.slice(0, mostNamed).map(({ service, why }) => `service ${service}: ${why}`)
-  return [...named, ...(waiting.length > mostNamed ? [`and ${waiting.length - mostNamed} more`] : [])].join('; ')
+  const reasons = worstFirst.map(({ service, why }) => `service ${service}: ${why}`)
+  return someOf(reasons, mostNamed, '; ')
 }
 
 /** The worst state among these services. */

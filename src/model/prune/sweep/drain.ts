@@ -3,6 +3,7 @@
  * containers may run for their whole stop grace period. Its tasks stay listed until they are gone, or for up to a day on a node that is
  * down. Engine 20.10 neither stops nor removes the tasks of a deleted job, so only a task's reported state says whether it has ended.
  */
+import { someOf } from '../../../lib/counted.ts'
 import type { LiveTask } from '../diff/observed.ts'
 import { nodeText, removeNodeAdvice, type Read, type SwarmNode } from './facts.ts'
 import { hasEnded } from './wanted.ts'
@@ -60,10 +61,8 @@ export const drainOf = ({ services, tasks, nodes, graceMs, removedAt, now }: Dra
 
 const tasksNamed = 3
 
-const tasksText = (tasks: readonly RemainingTask[], textOf: (task: RemainingTask) => string): string => {
-  const more = tasks.length > tasksNamed ? [`and ${tasks.length - tasksNamed} more`] : []
-  return [...tasks.slice(0, tasksNamed).map(textOf), ...more].join('; ')
-}
+const tasksText = (tasks: readonly RemainingTask[], textOf: (task: RemainingTask) => string): string =>
+  someOf(tasks.map(textOf), tasksNamed, '; ')
 
 /** A manager that becomes the leader deletes the tasks of deleted services, which is the only way to end one that has no container. */
 const remedyFor = ({ node, containerId }: RemainingTask): string => {

@@ -1,4 +1,5 @@
 /** Lists the tests outside the chosen workflow job that the draft leaves out: those of other jobs, scripts and packages. */
+import { someOf } from '../../../lib/counted.ts'
 import { parentOf } from '../sync.ts'
 import { type Call, callsOf } from './calls.ts'
 import { bare, runsTests } from './commands.ts'
@@ -115,10 +116,7 @@ export const otherProjects = (files: Files, main: Project, tooling: Tooling, cov
       return manifest && tests.length === 0 ? [remark(`any ${language.name} tests, for ${manifest}`)] : []
     }
     const names = left.map(({ folder }) => folder || 'the root')
-    const more = names.length > mostFolders ? ` and ${names.length - mostFolders} more` : ''
     const hasEffect = left.some(({ folder }) => sideEffectOf(files, { folder, script: 'npm test' }, []) !== null)
-    return names.length > 0
-      ? [missing(`the tests in ${names.slice(0, mostFolders).join(', ')}${more}`, hasEffect ? edits.testsOnly : edits.run)]
-      : []
+    return names.length > 0 ? [missing(`the tests in ${someOf(names, mostFolders)}`, hasEffect ? edits.testsOnly : edits.run)] : []
   })
 }
