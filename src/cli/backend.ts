@@ -48,7 +48,6 @@ export const define = (command: Command, cli: Cli): void => {
 
   const remove = command
     .command('remove')
-    .alias('delete')
     .summary('Remove a backend')
     .description('Remove a backend and free its name. If it still has boxes or resources, it drains first, and the command lists them.')
   remove.argument('<name>').option('--project <project>', 'project name')

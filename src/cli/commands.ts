@@ -1,7 +1,7 @@
 /** The command tree: names and summaries only, so that `--help` loads no command's file. */
 import type { Entry } from './support/mount.ts'
 
-/** Subcommands of `admin`. Release 0.1.0 had them at the top level. */
+/** Subcommands of `admin`. */
 const administration: readonly Entry[] = [
   { name: 'instances', summary: 'List instances, or show one', direct: true, load: () => import('./instances.ts') },
   { name: 'removals', summary: 'List, inspect and resolve unfinished removals', direct: true, load: () => import('./removals.ts') },
@@ -32,7 +32,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'tunnel', summary: 'Forward ports of a box to this machine', direct: true, load: () => import('./tunnel.ts') },
     { name: 'list', aliases: ['ls'], summary: 'List leases', direct: true, load: () => import('./list.ts') },
     { name: 'status', summary: 'Show a lease, or the state of the coordinator', direct: true, load: () => import('./status.ts') },
-    { name: 'heartbeat', aliases: ['touch'], summary: 'Renew a lease', direct: true, load: () => import('./heartbeat.ts') },
+    { name: 'heartbeat', summary: 'Renew a lease', direct: true, load: () => import('./heartbeat.ts') },
     { name: 'extend', summary: "Add time to a lease's TTL", direct: true, load: () => import('./extend.ts') },
     {
       name: 'stop',
@@ -69,14 +69,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'freeze', summary: 'Pause or resume all deletions', direct: true, load: () => import('./freeze.ts') },
     { name: 'cleanup', summary: 'Delete expired boxes in direct mode (no coordinator)', direct: true, load: () => import('./cleanup.ts') },
   ],
-  'Swarm:': [
-    {
-      name: 'swarm',
-      aliases: ['prune'],
-      summary: 'Deploy and prune Docker Swarm applications (GitOps)',
-      load: () => import('./prune/index.ts'),
-    },
-  ],
+  'Swarm:': [{ name: 'swarm', summary: 'Deploy and prune Docker Swarm applications (GitOps)', load: () => import('./prune/index.ts') }],
   'Operate:': [
     {
       name: 'init',
@@ -111,14 +104,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
   ],
 }
 
-/** Released spellings. They keep working, but help and completion leave them out. */
+/** Accepted, but left out of help and completion. */
 export const hidden: readonly Entry[] = [
-  ...administration,
-  { name: 'lease', summary: 'Create, list, show, renew or release leases', direct: true, load: () => import('./lease.ts') },
   { name: 'machine', summary: 'Alias: use "leasehold cleanup"', direct: true, load: () => import('./machine.ts') },
-  { name: 'orphans', summary: 'List the findings of sweeps; see "leasehold findings"', load: () => import('./orphans.ts') },
-  { name: 'sweeps', summary: 'Alias: use "leasehold sweep list" or "leasehold sweep show"', load: () => import('./sweeps.ts') },
-  { name: 'approve', summary: 'Alias: use "leasehold plans approve"', load: () => import('./approve.ts') },
-  { name: 'removal', summary: 'Alias: use "leasehold admin removals"', direct: true, load: () => import('./removal.ts') },
-  { name: 'unfreeze', summary: 'Alias: use "leasehold freeze --lift"', direct: true, load: () => import('./unfreeze.ts') },
 ]

@@ -1,7 +1,7 @@
 /** `leasehold cp SOURCE... DESTINATION`: copies between this machine and a lease's box. */
 import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
-import type { Command } from 'commander'
+import { Option, type Command } from 'commander'
 import type { BoxContext } from '../box/context.ts'
 import { checkCopy } from '../box/detached/check-copy.ts'
 import { copyOutOfStopped } from '../box/stopped-copy.ts'
@@ -15,7 +15,7 @@ import { useBox, warnIfClaimed, type UsedBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
-import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
+import { examples, withConnection, withJson } from './support/options.ts'
 import { copyIn, copyOut, type Copied, type Copy } from '../box/transfer/copy.ts'
 
 export const define = (command: Command, cli: Cli): void => {
@@ -27,7 +27,7 @@ export const define = (command: Command, cli: Cli): void => {
     .usage('[options] <source...> <destination>')
     .argument('<path...>', 'the sources, then the destination; write a local path that contains a colon as ./PATH')
     .option('-q, --quiet', 'print only warnings and errors')
-  alsoKnownAs(command, '-r, --recursive', () => true)
+    .addOption(new Option('-r, --recursive').hideHelp())
   withJson(withConnection(withConnectTimeout(command)))
   examples(command, 'cp ./data.csv brave-otter:input/', 'cp brave-otter:out .', 'cp "brave-otter:logs/*.log" ./logs')
   act(command, (flags, ...paths) => copy(cli, flags, paths))

@@ -30,9 +30,8 @@ const quarantineColumns = (nowMs: number): Column<FindingView>[] => [
   { title: 'ELIGIBLE', cell: (one) => eligible(one, nowMs) },
 ]
 
-/** @param only limits the command to these codes */
-export const defineFindings = (command: Command, cli: Cli, only?: readonly string[]): void => {
-  const codes = only ?? Object.keys(findingCodes)
+const defineFindings = (command: Command, cli: Cli): void => {
+  const codes = Object.keys(findingCodes)
   command
     .option('--state <state>', 'open (default), resolved (includes dismissed) or all')
     .option('--code <code>', `filter by code: ${codes.join(', ')}`)
@@ -47,14 +46,14 @@ export const defineFindings = (command: Command, cli: Cli, only?: readonly strin
     'findings --project web --label team=ci',
   )
   act(command, async (flags) => {
-    const state = flags['all'] ? 'all' : ((flags['state'] as string | undefined) ?? 'open')
+    const state = (flags['state'] as string | undefined) ?? 'open'
     if (!['open', 'resolved', 'all'].includes(state)) throw usageError('--state must be open, resolved or all')
     const code = flags['code'] as string | undefined
     if (code !== undefined && !codes.includes(code)) throw usageError(`--code must be one of ${codes.join(', ')}`)
     const { project: _, ...rest } = flags
     const { client } = await cli.session(rest)
     const read = async (filter: Record<string, string | number | undefined>): Promise<FindingView[]> => {
-      const query = { ...filter, state: state === 'all' ? undefined : state, code: filter['code'] ?? only?.join(','), limit }
+      const query = { ...filter, state: state === 'all' ? undefined : state, limit }
       return (await client.get<{ findings: FindingView[] }>('/v1/findings', { query })).findings
     }
     const filter = { ...reportQuery(flags), code, backend: flags['backend'] as string | undefined }

@@ -10,7 +10,7 @@ import { printable, relative } from './output/text.ts'
 
 const listFreezes = async (client: Client): Promise<FreezeView[]> => (await client.get<{ freezes: FreezeView[] }>('/v1/freezes')).freezes
 
-export const lift = async (cli: Cli, flags: Flags): Promise<void> => {
+const lift = async (cli: Cli, flags: Flags): Promise<void> => {
   const { client } = await cli.session(flags)
   const scope = (flags['scope'] as string | undefined) ?? '*'
   const options = flags['reason'] === undefined ? {} : { body: { reason: flags['reason'] } }

@@ -1,4 +1,4 @@
-/** `leasehold heartbeat ID`, also `touch`. */
+/** `leasehold heartbeat ID`. */
 import type { Command } from 'commander'
 import type { Cli } from './support/cli.ts'
 import { defineHeartbeat } from './leasing/lease-actions.ts'

@@ -49,7 +49,6 @@ export const define = (command: Command, cli: Cli): void => {
 
   const remove = command
     .command('remove')
-    .alias('delete')
     .summary('Remove a hold')
     .description('Remove a hold.')
     .argument('<id>', 'the hold\'s ID, the name of a lease or resource with only one hold, or "." for every box of this branch')

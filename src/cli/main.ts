@@ -57,7 +57,9 @@ const loadCalled = async (program: Command, argv: readonly string[], cli: Cli): 
     }
     const next = command.commands.find((one) => one.name() === word || one.aliases().includes(word))
     if (next === undefined) {
-      if (command.registeredArguments.length > 0) break
+      // "plans ID" takes one argument, so a word that another follows was meant as a subcommand.
+      const isLastWord = argv[at + 1]?.startsWith('-') ?? true
+      if (command.registeredArguments.length > 0 && isLastWord) break
       const shown = command.createHelp().visibleCommands(command)
       const near = nearest(
         word,

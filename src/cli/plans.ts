@@ -23,7 +23,6 @@ export const define = (command: Command, cli: Cli): void => {
   )
   const drop = command
     .command('cancel')
-    .alias('drop')
     .summary('Cancel a plan')
     .description(
       'Cancel a waiting or approved plan. Pending deletions never start, and removals that have not called the provider yet are closed. Their resources become orphans again. Those that exceeded a limit keep waiting for approval, and the others restart quarantine. Deletions that already called the provider continue; "leasehold freeze" pauses those.',

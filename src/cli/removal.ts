@@ -50,7 +50,6 @@ export const define = (command: Command, cli: Cli): void => {
 
   const acknowledge = command
     .command('acknowledge')
-    .alias('acknowledge-absence')
     .summary('Acknowledge missing resources and resume the removal')
     .description(
       'Acknowledge that resources of the group were deleted outside Leasehold, and resume the removal. Each missing resource is checked again before anything else is deleted.',

@@ -1,12 +1,11 @@
 /** `leasehold sweep`: lists and classifies resources now. In delete mode it deletes the orphans whose quarantine has ended. */
-import { Option, type Command } from 'commander'
+import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import type { BackendView, PlanView, SweepView } from '../model/wire/index.ts'
-import { approvalReason, approve, approvedText } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { ApiError, type Client } from './support/http.ts'
-import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
+import { examples, withConnection, withJson } from './support/options.ts'
 import { dismissedIn, findingsForPerson, personText } from './output/review-findings-text.ts'
 import { describePlan } from './output/plan-text.ts'
 import { describeSweep, reviewCount } from './output/sweep-text.ts'
@@ -27,11 +26,9 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--all-projects', 'every project that the token can see')
     .option('--dry-run', 'show what a sweep would do, without changing anything')
     .option('--plan', 'save a plan of the deletions that are due, with evidence, without starting them')
-    .addOption(new Option('--approve <hash>').hideHelp())
     .option('--override <backend>', 'sweep this backend and override its last failed inventory check once')
     .option('--reason <text>', 'reason for --override, recorded in the audit log')
     .option('-v, --verbose', 'also show the coverage, the counts and every verdict')
-  alsoKnownAs(command, '--let-pass <backend>', String)
   withJson(withConnection(command))
   defineList(command.command('list').summary('List past sweeps').description('List past sweeps, newest first.'), cli)
   defineShow(command.command('show'), cli)
@@ -45,27 +42,18 @@ export const define = (command: Command, cli: Cli): void => {
     'sweep --override sim --reason "a test cluster was torn down"',
   )
   act(command, async (flags) => {
-    const letPass = (flags['override'] ?? flags['letPass']) as string | undefined
+    const letPass = flags['override'] as string | undefined
     if (letPass !== undefined && !flags['reason']) throw usageError('--reason TEXT is required')
-    const hash = flags['approve'] as string | undefined
-    if (letPass === undefined && hash === undefined && flags['reason'] !== undefined) throw usageError('--reason requires --override')
-    if ([flags['dryRun'], flags['plan'], hash, letPass].filter((one) => one !== undefined).length > 1)
-      throw usageError(`use only one of --dry-run, --plan${hash === undefined ? '' : ', --approve'} and --override`)
-    if (hash !== undefined && (flags['backend'] !== undefined || flags['project'] !== undefined))
-      throw usageError('--approve cannot be combined with --backend or --project: the plan determines both')
+    if (letPass === undefined && flags['reason'] !== undefined) throw usageError('--reason requires --override')
+    if ([flags['dryRun'], flags['plan'], letPass].filter((one) => one !== undefined).length > 1)
+      throw usageError('use only one of --dry-run, --plan and --override')
     if (letPass !== undefined && flags['backend'] !== undefined && flags['backend'] !== letPass)
       throw usageError('--override already names the backend: omit --backend')
     const all = flags['allProjects'] === true
-    if (all && [flags['project'], flags['backend'], flags['plan'], hash, letPass].some((one) => one !== undefined))
+    if (all && [flags['project'], flags['backend'], flags['plan'], letPass].some((one) => one !== undefined))
       throw usageError('--all-projects cannot be combined with --project, --backend, --plan or --override')
     const { project, ...rest } = flags
     const { client } = await cli.session(rest)
-    if (hash !== undefined) {
-      const plan = await approve(client, hash, approvalReason(flags['reason']))
-      cli.show(flags, plan, () => approvedText(plan))
-      if (plan.warning !== undefined) cli.warn(plan.warning)
-      return
-    }
     if (flags['plan'] === true) {
       const body = {
         ...(flags['backend'] === undefined ? {} : { backend: flags['backend'] }),

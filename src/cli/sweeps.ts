@@ -1,4 +1,4 @@
-/** `leasehold sweep list|show`, and their hidden alias `sweeps [ID]`: reports of past sweeps. */
+/** `leasehold sweep list|show`: reports of past sweeps. */
 import type { Command } from 'commander'
 import { briefDuration } from '../lib/duration.ts'
 import type { SweepView } from '../model/wire/index.ts'
@@ -29,8 +29,6 @@ export const defineShow = (command: Command, cli: Cli): void => {
   act(command, (flags, id = '') => show(cli, flags, id))
 }
 
-export const define = (command: Command, cli: Cli): void => defineList(command.argument('[id]'), cli)
-
 export const defineList = (command: Command, cli: Cli): void => {
   command
     .option('--backend <backend>', 'filter by backend')
@@ -38,8 +36,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     .option('--limit <n>', 'maximum number of rows (default 100)', wholeNumber(1, 500))
   withJson(withConnection(command))
   examples(command, 'sweep list', 'sweep list --backend sim --limit 5 -o json')
-  act(command, async (flags, id) => {
-    if (id !== undefined) return await show(cli, flags, id)
+  act(command, async (flags) => {
     const { project, ...rest } = flags
     const { client } = await cli.session(rest)
     const query = { backend: flags['backend'] as string, project: project as string, limit: flags['limit'] as number }

@@ -23,7 +23,7 @@ const only = (variables: Record<string, string> = {}) => ({ environment: { LEASE
 
 describe('the address of the coordinator', () => {
   const origin = async (changes: ReturnType<typeof only>): Promise<unknown> =>
-    (JSON.parse((await box.run(['config', '--json'], changes)).out) as { name: string; origin: string }[]).find(
+    (JSON.parse((await box.run(['admin', 'config', '--json'], changes)).out) as { name: string; origin: string }[]).find(
       ({ name }) => name === 'url',
     )?.origin
 

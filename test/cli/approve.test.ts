@@ -25,7 +25,7 @@ eachStore('approve without a hash', (open) => {
       await api.close()
     })
     box.environment['LEASEHOLD_TOKEN'] = adminToken ?? ''
-    const typing = (...lines: string[]) => box.run(['approve'], { ask: async () => lines.shift() ?? '' })
+    const typing = (...lines: string[]) => box.run(['plans', 'approve'], { ask: async () => lines.shift() ?? '' })
     expect(await typing()).toMatchObject({ status: 4, err: expect.stringContaining('sweep --plan') })
 
     const { cloudID } = await one.orphan()
@@ -34,7 +34,7 @@ eachStore('approve without a hash', (open) => {
     one.settings.graceMs = 60_000
     const id = (await makePlans(engine.context, root, {}, new AbortController().signal))[0]?.id ?? ''
     const stored = () => one.store.read((session) => planById(session, id))
-    expect(await box.run(['approve', '--reason', 'r'])).toMatchObject({ status: 2, err: expect.stringContaining('no terminal') })
+    expect(await box.run(['plans', 'approve', '--reason', 'r'])).toMatchObject({ status: 2, err: expect.stringContaining('no terminal') })
     for (const lines of [[], ['y', 'sure'], [id, ' ']]) expect((await typing(...lines)).status).not.toBe(0)
     expect(await stored()).toMatchObject({ state: 'waiting' })
 

@@ -27,7 +27,7 @@ describe('audit and receipt', () => {
     const { lease } = await bench.lease({ slug: 'calm-otter' })
     leaseId = lease.id
     await releaseLease(bench.engine.context, root, lease.id, {})
-    await until(async () => (await json<AuditVerificationView>('audit', 'verify')).to.seq === 3, 'it is gone and sealed')
+    await until(async () => (await json<AuditVerificationView>('admin', 'audit', 'verify')).to.seq === 3, 'it is gone and sealed')
   })
   afterAll(async () => {
     box.remove()
@@ -38,35 +38,35 @@ describe('audit and receipt', () => {
   const json = async <T>(...argv: string[]): Promise<T> => JSON.parse((await box.run([...argv, '--json'])).out) as T
 
   it('audit verify reports an intact chain, and prints the head to store elsewhere', async () => {
-    const { head } = await json<AuditVerificationView>('audit', 'verify')
-    const { status, out, err } = await box.run(['audit', 'verify'])
+    const { head } = await json<AuditVerificationView>('admin', 'audit', 'verify')
+    const { status, out, err } = await box.run(['admin', 'audit', 'verify'])
     expect([status, err]).toEqual([0, ''])
     expect(out).toMatch(/^chain +intact$/m)
     expect(out).toMatch(/^verified +3 records, positions 1 to 3$/m)
     expect(out).toContain(`leasehold admin audit verify --expect 3:${head.hash}\n`)
-    expect((await box.run(['audit', 'verify', '--expect', `3:${head.hash}`])).status).toBe(0)
-    expect((await box.run(['audit', 'verify', '--from', `3:${head.hash}`])).out).toMatch(/^verified +0 records/m)
+    expect((await box.run(['admin', 'audit', 'verify', '--expect', `3:${head.hash}`])).status).toBe(0)
+    expect((await box.run(['admin', 'audit', 'verify', '--from', `3:${head.hash}`])).out).toMatch(/^verified +0 records/m)
   })
 
   it('a different head is exit 1, and a malformed one is exit 2 without a request', async () => {
-    const { status, out, err } = await box.run(['audit', 'verify', '--expect', `3:${'0'.repeat(64)}`])
+    const { status, out, err } = await box.run(['admin', 'audit', 'verify', '--expect', `3:${'0'.repeat(64)}`])
     expect(status).toBe(1)
     expect(out).toMatch(/^chain +broken at 3$/m)
     expect(err).toMatch(/^leasehold: record 3 .*expected hash/)
-    expect(await box.run(['audit', 'verify', '--expect', '3'])).toMatchObject({ status: 2, out: '' })
+    expect(await box.run(['admin', 'audit', 'verify', '--expect', '3'])).toMatchObject({ status: 2, out: '' })
   })
 
   it('a wrong starting hash is reported as such, not as a change of the next record', async () => {
-    const { status, err } = await box.run(['audit', 'verify', '--from', `2:${'0a'.repeat(32)}`])
+    const { status, err } = await box.run(['admin', 'audit', 'verify', '--from', `2:${'0a'.repeat(32)}`])
     expect(status).toBe(1)
     expect(err).toMatch(/^leasehold: record 2 .*starting hash.*not checked/)
     expect(err).not.toContain('record 3')
   })
 
   it('audit list has a line per record, of one removal if asked, and one array with --json', async () => {
-    const records = await json<AuditRecordView[]>('audit', 'list')
+    const records = await json<AuditRecordView[]>('admin', 'audit', 'list')
     expect(records.map((one) => one.kind)).toEqual(['proof', 'outcome', 'intent'])
-    const { status, out } = await box.run(['audit', 'list', '--removal', records[0]?.removalID as string, '--limit', '2'])
+    const { status, out } = await box.run(['admin', 'audit', 'list', '--removal', records[0]?.removalID as string, '--limit', '2'])
     expect(status).toBe(0)
     expect(out.split('\n')).toHaveLength(4)
     expect(out).toMatch(/^ +3 {2}2029-12-31T23:00:00.000Z {2}proof +rm_\w+ +\w+ +system +verified deletion of .*: not in the list$/m)
@@ -86,12 +86,12 @@ describe('audit and receipt', () => {
 
   it('a chain that was tampered with is exit 1 with the first place, also with --json', async () => {
     await store.write((tx) => tx.db.updateTable('audit').set({ actor: 'nobody' }).where('seq', '=', 2).execute())
-    const { status, out, err } = await box.run(['audit', 'verify'])
+    const { status, out, err } = await box.run(['admin', 'audit', 'verify'])
     expect(status).toBe(1)
     expect(out).toMatch(/^chain +broken at 2$/m)
     expect(out).not.toContain('--expect')
     expect(err).toMatch(/record 2 \(au_\w+\)/)
-    const machine = await box.run(['audit', 'verify', '--json'])
+    const machine = await box.run(['admin', 'audit', 'verify', '--json'])
     expect(machine.status).toBe(1)
     expect(JSON.parse(machine.out)).toMatchObject({ ok: false, problem: { what: 'changed', seq: 2 } })
     const receipt = await box.run(['receipt', leaseId])
@@ -113,7 +113,7 @@ describe('audit and receipt', () => {
   it('audit list shows the target of a removed hold', async () => {
     const { id } = await json<{ id: string }>('hold', 'add', 'default', '--type', 'project', '--reason', 'mine')
     await box.run(['hold', 'remove', id])
-    expect((await box.run(['audit', 'list', '--limit', '1'])).out).toContain(`hold.remove ${id} on project default`)
+    expect((await box.run(['admin', 'audit', 'list', '--limit', '1'])).out).toContain(`hold.remove ${id} on project default`)
   })
 })
 
@@ -146,14 +146,14 @@ describe('audit verify of a long chain', () => {
       return { status: 200, body: { verification } }
     }
     try {
-      const shown = await box.run(['audit', 'verify'], { terminal: true })
+      const shown = await box.run(['admin', 'audit', 'verify'], { terminal: true })
       expect(shown.err.match(/\d+ of \d+/g)).toEqual(['20000 of 45000', '40000 of 45000'])
       expect(shown.out).toMatch(/^verified +45000 records, positions 1 to 45000$/m)
       expect(shown.out).toContain('3 calls without a recorded response')
       expect(coordinator.seen.map(({ query }) => query['from'] ?? null)).toEqual([null, `20000:${hash(20_000)}`, `40000:${hash(40_000)}`])
-      const piped = await box.run(['audit', 'verify'])
+      const piped = await box.run(['admin', 'audit', 'verify'])
       expect([piped.status, piped.out, piped.err]).toEqual([0, shown.out, ''])
-      expect((await box.run(['audit', 'verify', '--json'], { terminal: true })).err).toBe('')
+      expect((await box.run(['admin', 'audit', 'verify', '--json'], { terminal: true })).err).toBe('')
     } finally {
       box.remove()
       await coordinator.close()

@@ -64,11 +64,13 @@ describe('which coordinator and which token', () => {
 
   it("does not send this machine's admin.token to another one", async () => {
     withAdminToken()
-    const { out } = await box.run(['config', '--json'], {
+    const { out } = await box.run(['admin', 'config', '--json'], {
       environment: { LEASEHOLD_DATA: box.data, LEASEHOLD_URL: 'http://198.51.100.7:7400' },
     })
     expect(rows(out)['token']).toEqual({ value: null, origin: 'default' })
-    const own = await box.run(['config', '--json'], { environment: { LEASEHOLD_DATA: box.data, LEASEHOLD_URL: 'http://localhost:7400' } })
+    const own = await box.run(['admin', 'config', '--json'], {
+      environment: { LEASEHOLD_DATA: box.data, LEASEHOLD_URL: 'http://localhost:7400' },
+    })
     expect(rows(own.out)['token']).toEqual({ value: '***', origin: `file ${box.data}/admin.token` })
   })
 
@@ -114,7 +116,7 @@ describe('which coordinator and which token', () => {
     [500, 1],
   ])('HTTP %i is exit %i, with the message and the code', async (http, exit) => {
     coordinator.override = () => ({ status: http, body: { error: 'some_code', message: 'what happened' } })
-    const { status, out, err } = await box.run(['lease', 'get', 'x', '--json'])
+    const { status, out, err } = await box.run(['status', 'x', '--json'])
     expect([status, out]).toEqual([exit, ''])
     expect(err).toMatch(/^leasehold: what happened.*\(some_code\)\n$/)
     if (http === 401) expect(err).toContain('the token is from environment LEASEHOLD_TOKEN')
@@ -126,14 +128,14 @@ describe('which coordinator and which token', () => {
   })
 
   it('a typed id stays one path segment', async () => {
-    await box.run(['lease', 'get', '../tokens'])
-    await box.run(['lease', 'get', '..'])
+    await box.run(['status', '../tokens'])
+    await box.run(['status', '..'])
     expect(coordinator.seen.map(({ path }) => path)).not.toContain('/v1/tokens')
     expect(coordinator.seen[0]?.path).toBe('/v1/leases/..%2Ftokens')
   })
 })
 
-describe('leasehold config', () => {
+describe('leasehold admin config', () => {
   const write = (path: string, text: string): void => {
     mkdirSync(join(path, '..'), { recursive: true })
     writeFileSync(path, text)
@@ -141,7 +143,7 @@ describe('leasehold config', () => {
 
   it('shows every value with its origin, and no secret', async () => {
     const environment = { LEASEHOLD_PORT: '7501', LEASEHOLD_TOKEN: 'canary', LEASEHOLD_DATABASE_URL: 'postgres://u:canary@h/d' }
-    const { status, out, err } = await box.run(['config', '--json', '--host', '127.0.0.2'], { environment })
+    const { status, out, err } = await box.run(['admin', 'config', '--json', '--host', '127.0.0.2'], { environment })
     expect([status, err]).toEqual([0, ''])
     expect(out).not.toContain('canary')
     expect(rows(out)).toMatchObject({
@@ -151,14 +153,14 @@ describe('leasehold config', () => {
       eventsTtlSeconds: { value: 2_592_000, origin: 'default' },
       token: { value: '***', origin: 'environment LEASEHOLD_TOKEN' },
     })
-    expect((await box.run(['config'], { environment })).out).not.toContain('canary')
+    expect((await box.run(['admin', 'config'], { environment })).out).not.toContain('canary')
   })
 
   it('warns of an unknown variable with the nearest name and without its value, as doctor does; serve refuses one that looks like a deletion setting', async () => {
     const environment = { LEASEHOLD_ORPHAN_CLEANUP_MDOE: 'canary', LEASEHOLD_DATA: box.data, LEASEHOLD_URL: 'none' }
     const { LEASEHOLD_ORPHAN_CLEANUP_MDOE: _, ...right } = environment
     const said = 'unknown environment variable LEASEHOLD_ORPHAN_CLEANUP_MDOE: did you mean LEASEHOLD_ORPHAN_CLEANUP_MODE?'
-    const config = await box.run(['config', '--json'], { environment })
+    const config = await box.run(['admin', 'config', '--json'], { environment })
     expect(config).toMatchObject({ status: 0, err: `leasehold: warning: ${said}\n` })
     expect(config.out).not.toContain('canary')
     const serve = await box.run(['serve'], { environment })
@@ -185,13 +187,13 @@ describe('leasehold config', () => {
     const status = (mode: string) => ({ status: 200, body: { status: { sweeps: [{ ...running, mode }] } } })
     coordinator.override = ({ path }) => (path === '/v1/status' ? status('delete') : null)
     const whose = `not from the coordinator at ${coordinator.url}`
-    expect((await box.run(['config'])).err).toContain(
+    expect((await box.run(['admin', 'config'])).err).toContain(
       `${whose}, which needs a restart to use them: sweep.process.mode is delete there (environment X)\n`,
     )
     coordinator.override = ({ path }) => (path === '/v1/status' ? status('report') : null)
-    expect((await box.run(['config'])).err).toContain(`${whose}, which uses the same`)
+    expect((await box.run(['admin', 'config'])).err).toContain(`${whose}, which uses the same`)
     coordinator.override = () => ({ status: 403, body: { error: 'forbidden', message: 'no' } })
-    expect((await box.run(['config'])).err).toContain(`${whose}, which could not be queried (no (forbidden))`)
+    expect((await box.run(['admin', 'config'])).err).toContain(`${whose}, which could not be queried (no (forbidden))`)
     coordinator.override = () => null
   })
 
@@ -202,7 +204,7 @@ describe('leasehold config', () => {
       LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '60',
       LEASEHOLD_PROCESS_ORPHAN_SWEEP_ENABLED: 'no',
     }
-    const { status, out, err } = await box.run(['config', '--json'], { environment })
+    const { status, out, err } = await box.run(['admin', 'config', '--json'], { environment })
     expect([status, err]).toEqual([0, ''])
     expect(rows(out)).toMatchObject({
       'sweep.process.mode': { value: 'off', origin: 'environment LEASEHOLD_PROCESS_ORPHAN_SWEEP_ENABLED' },
@@ -217,8 +219,8 @@ describe('leasehold config', () => {
     [{ LEASEHOLD_ORPHAN_CLEANUP_MODE: 'purge' }, /LEASEHOLD_ORPHAN_CLEANUP_MODE: must be report, delete or off, not "purge"/],
     [{ LEASEHOLD_SIMULATED_ORPHAN_SWEEP_GRACE_SECONDS: 'soon' }, /LEASEHOLD_SIMULATED_ORPHAN_SWEEP_GRACE_SECONDS/],
   ])('refuses %j, in config and in serve, with exit 2', async (environment, message) => {
-    for (const command of ['config', 'serve']) {
-      const { status, out, err } = await box.run([command], { environment: { LEASEHOLD_DATA: box.data, ...environment } })
+    for (const command of [['admin', 'config'], ['serve']]) {
+      const { status, out, err } = await box.run(command, { environment: { LEASEHOLD_DATA: box.data, ...environment } })
       expect([status, out]).toEqual([2, ''])
       expect(err).toMatch(message)
     }
@@ -227,9 +229,9 @@ describe('leasehold config', () => {
 
   it('says when serve refuses a grace period of 0 in delete mode, and that --allow-zero-grace allows it', async () => {
     const environment = { LEASEHOLD_DATA: box.data, LEASEHOLD_ORPHAN_CLEANUP_MODE: 'delete', LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '0' }
-    const { status, err } = await box.run(['config'], { environment })
+    const { status, err } = await box.run(['admin', 'config'], { environment })
     expect([status, err]).toEqual([0, expect.stringMatching(/^leasehold: warning: serve would fail.*: .*--allow-zero-grace/)])
-    expect(await box.run(['config', '--allow-zero-grace'], { environment })).toMatchObject({ status: 0, err: '' })
+    expect(await box.run(['admin', 'config', '--allow-zero-grace'], { environment })).toMatchObject({ status: 0, err: '' })
     expect(await box.run(['serve'], { environment })).toMatchObject({ status: 2, err: expect.stringContaining('--allow-zero-grace') })
     expect(existsSync(box.data)).toBe(false)
   })
@@ -244,11 +246,17 @@ describe('leasehold config', () => {
     const here = join(box.root, 'repository/leasehold.yml')
     const named = join(box.root, 'other.yml')
     write(home, 'port: 1\n')
-    expect(rows((await box.run(['config', '--json'], { environment: {} })).out)['port']).toEqual({ value: 1, origin: `file ${home}:1` })
+    expect(rows((await box.run(['admin', 'config', '--json'], { environment: {} })).out)['port']).toEqual({
+      value: 1,
+      origin: `file ${home}:1`,
+    })
     write(here, '# comment\nport: 2\n')
-    expect(rows((await box.run(['config', '--json'], { environment: {} })).out)['port']).toEqual({ value: 2, origin: `file ${here}:2` })
+    expect(rows((await box.run(['admin', 'config', '--json'], { environment: {} })).out)['port']).toEqual({
+      value: 2,
+      origin: `file ${here}:2`,
+    })
     write(named, '\n\nport: 3\ndata: d\n')
-    const { out } = await box.run(['config', '--json', '--config', '../other.yml'], { environment: {} })
+    const { out } = await box.run(['admin', 'config', '--json', '--config', '../other.yml'], { environment: {} })
     expect(rows(out)).toMatchObject({
       port: { value: 3, origin: `file ${named}:3` },
       data: { value: join(box.root, 'd'), origin: `file ${named}:4` },
@@ -265,7 +273,7 @@ describe('leasehold config', () => {
     ['port: 0123\nport2: 1\n', /:2: unknown key/],
   ])('refuses %j with the file and its line, exit 2', async (text, message) => {
     write(join(box.root, 'repository/leasehold.yml'), text)
-    const { status, out, err } = await box.run(['config'], { environment: {} })
+    const { status, out, err } = await box.run(['admin', 'config'], { environment: {} })
     expect([status, out]).toEqual([2, ''])
     expect(err).toMatch(message)
     expect(err).toContain(join(box.root, 'repository/leasehold.yml'))
@@ -273,9 +281,9 @@ describe('leasehold config', () => {
   })
 
   it('refuses a file that is named and not there, and accepts an empty one', async () => {
-    expect((await box.run(['config', '--config', 'none.yml'])).status).toBe(2)
+    expect((await box.run(['admin', 'config', '--config', 'none.yml'])).status).toBe(2)
     write(join(box.root, 'repository/leasehold.yml'), '')
-    expect((await box.run(['config'])).status).toBe(0)
+    expect((await box.run(['admin', 'config'])).status).toBe(0)
   })
 
   it('keeps an all-digit token as a string', async () => {

@@ -31,7 +31,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
       world.cloud.all(),
       world.claims.list(),
       await world.json('list --limit 500'),
-      await world.json('audit list'),
+      await world.json('admin audit list'),
     ]
     const before = await everything()
     const dry = await world.cleanup('--dry-run')
@@ -81,7 +81,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     await world.expired()
     spoil(world.fileOf(lease))
     expect(await world.cleanup()).toMatchObject({ status: reason === 'unclaimed' ? 0 : 1, reasons: ['expired', reason].toSorted() })
-    for (const command of ['stop --reclaim', 'touch', 'warmup --id'])
+    for (const command of ['stop --reclaim', 'heartbeat', 'warmup --id'])
       expect(await world.run(`${command} ${lease.id}`)).toMatchObject({ status: 2, err: expect.stringContaining('claims adopt') })
     expect(world.machines()).toEqual([lease.cloudID])
   })
@@ -108,8 +108,8 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     world.fault('delete', 'error-after', { count: 1 })
     for (let tries = 0; tries < 3; tries++) expect([(await world.cleanup()).status, world.cloud.all().length]).toEqual([7, 3])
     const { removalID } = (await world.json<LeaseView>(`status ${lease.id}`)).cleanup
-    const { fingerprint } = await world.json<{ fingerprint: string }>(`removal show ${removalID}`)
-    await world.json(`removal acknowledge-absence ${removalID} --fingerprint ${fingerprint} --reason ours`)
+    const { fingerprint } = await world.json<{ fingerprint: string }>(`admin removals show ${removalID}`)
+    await world.json(`admin removals acknowledge ${removalID} --fingerprint ${fingerprint} --reason ours`)
     expect([(await world.cleanup()).status, world.cloud.all(), world.claims.ids()]).toEqual([0, [], []])
   })
 
@@ -200,7 +200,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect((await world.cleanup(`--data ${copy}`)).reasons).toEqual(['held'])
     expect((await world.run('freeze --reason outage')).err).toContain('the guard')
     expect((await world.cleanup()).reasons).toEqual(['held'])
-    await world.run('unfreeze')
+    await world.run('freeze --lift')
     const hold = JSON.parse((await world.run(`hold add ${lease.id} --reason look --for 1h --json`)).out)
     expect((await world.cleanup()).reasons).toEqual(['held'])
     expect([(await world.run(`stop ${lease.id}`)).status, world.machines()]).toEqual([7, [lease.cloudID]])

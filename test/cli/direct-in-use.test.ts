@@ -106,7 +106,7 @@ describe('a direct lease', slow, () => {
       const lease = await world.expired()
       world.fault('delete', 'denied', { count: 1 })
       expect((await world.run(first === 'stop' ? `stop ${lease.id}` : first)).status).toBe(7)
-      const { status } = await world.run(`lease release ${lease.id} --no-delete`)
+      const { status } = await world.run(`stop ${lease.id} --retain`)
       expect([status, world.machines()]).toEqual([1, [lease.cloudID]])
       await world.json(`stop ${lease.id}`)
     }

@@ -41,7 +41,7 @@ describe('fleet', () => {
       labels: { team: 'web' },
       createdBy: 'admin',
     })
-    const [ready] = await json<InstanceView[]>('instances')
+    const [ready] = await json<InstanceView[]>('admin', 'instances')
     expect(ready).toMatchObject({ state: 'idle', fleet: 'ci', leaseID: null })
     expect(await json<ExplanationView>('explain', ready?.id ?? '')).toMatchObject({ verdict: 'tracked', reason: 'tracked.bound' })
     expect((await box.run(['explain', ready?.id ?? ''])).out).toContain('warm pool of fleet ci')
@@ -79,7 +79,7 @@ describe('fleet', () => {
     await fleetWhen((fleet) => fleet.ready === 1)
     const { id } = await json<LeaseView>('warmup', '--fleet', 'ci', '--slug', 'kept', '--keep')
     expect((await box.run(['explain', 'ci', '--verbose'])).out).not.toContain('Retained until')
-    await json('lease', 'release', 'kept')
+    await json('stop', 'kept', '--retain')
     await json('fleet', 'delete', 'ci')
     await fleetWhen((fleet) => fleet.ready + fleet.coming + fleet.ending === 0)
     const { out } = await box.run(['explain', 'ci', '--verbose'])

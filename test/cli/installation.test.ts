@@ -33,14 +33,14 @@ describe('leasehold admin installation', () => {
   })
 
   it("shows the database's identity, why removals are paused, and the operator's options", async () => {
-    const { status, out } = await box.run(['installation'])
+    const { status, out } = await box.run(['admin', 'installation'])
     expect(status).toBe(0)
     for (const part of ['k3f9a1bc', 'inode 131', 'inode 132', 'all scopes', 'not the one that was used last', 'q4w8e1, 1 retired'])
       expect(out).toContain(part)
     expect(out).toMatch(
       /leasehold admin installation adopt --original-is-stopped --reason TEXT\n.*leasehold admin installation fork --reason TEXT/,
     )
-    expect(JSON.parse((await box.run(['installation', '--json'])).out)).toEqual(view)
+    expect(JSON.parse((await box.run(['admin', 'installation', '--json'])).out)).toEqual(view)
   })
 
   it.each([
@@ -50,16 +50,19 @@ describe('leasehold admin installation', () => {
     [['fork', '--always'], '/v1/installation/fork', { reason: 'so it is', when: 'always' }],
     [['rotate-key'], '/v1/installation/keys', { reason: 'so it is' }],
   ])('%j is sent with its reason, and refused without one', async (words, path, body) => {
-    expect(await box.run(['installation', ...words])).toMatchObject({ status: 2, err: expect.stringContaining('--reason') as string })
+    expect(await box.run(['admin', 'installation', ...words])).toMatchObject({
+      status: 2,
+      err: expect.stringContaining('--reason') as string,
+    })
     expect(coordinator.seen).toEqual([])
-    const { status, out } = await box.run(['installation', ...words, '--reason', 'so it is', '--json'])
+    const { status, out } = await box.run(['admin', 'installation', ...words, '--reason', 'so it is', '--json'])
     expect({ status, answer: JSON.parse(out) as unknown }).toEqual({ status: 0, answer: view })
     expect(coordinator.seen).toMatchObject([{ method: 'POST', path, body }])
   })
 
   it('--help of each has an example', async () => {
     for (const words of [[], ['adopt'], ['fork'], ['rotate-key']])
-      expect((await box.run(['installation', ...words, '--help'])).out).toContain(
+      expect((await box.run(['admin', 'installation', ...words, '--help'])).out).toContain(
         `$ leasehold admin ${['installation', ...words].join(' ')}`,
       )
   })

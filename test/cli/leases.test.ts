@@ -25,9 +25,9 @@ const only = <T>(list: T[]): T => {
 }
 
 describe('lease create and warmup', () => {
-  it.each([[['lease', 'create']], [['warmup']]])('%j prints the lease with its token, and writes a ready claim', async (words) => {
+  it('warmup prints the lease with its token, and writes a ready claim', async () => {
     const { status, out, err } = await box.run([
-      ...words,
+      'warmup',
       '--slug',
       'nightly',
       '--ttl',
@@ -147,7 +147,7 @@ describe('lease create and warmup', () => {
   })
 
   it("--id makes the create idempotent under the caller's id", async () => {
-    const argv = ['lease', 'create', '--id', 'lh_00000000000a', '--json']
+    const argv = ['warmup', '--id', 'lh_00000000000a', '--json']
     expect((await box.run(argv)).status).toBe(0)
     expect((await box.run(argv)).status).toBe(0)
     expect(coordinator.calls('PUT', /^\/v1\/leases\/lh_00000000000a$/)).toHaveLength(2)
@@ -177,14 +177,14 @@ describe('reading leases', () => {
   })
 
   it('passes its filters on', async () => {
-    await box.run(['lease', 'list', '--state', 'expired', '--provider', 'process', '--owner', 'me', '--project', 'web', '--limit', '7'])
+    await box.run(['list', '--state', 'expired', '--provider', 'process', '--owner', 'me', '--project', 'web', '--limit', '7'])
     expect(coordinator.seen[0]?.query).toEqual({ state: 'expired', provider: 'process', owner: 'me', project: 'web', limit: '7' })
   })
 
   it("a lease is the API's own object", async () => {
     const lease = leaseView()
     coordinator.leases.set(lease.id, lease)
-    for (const words of [['lease', 'get'], ['status'], ['status', '--id']])
+    for (const words of [['status'], ['status', '--id']])
       expect(JSON.parse((await box.run([...words, lease.id, '--json'])).out)).toEqual(lease)
   })
 
@@ -213,7 +213,7 @@ describe('reading leases', () => {
   it('heartbeat passes on the idle time and the provider, and is exit 1 when the lease has ended', async () => {
     const lease = leaseView()
     coordinator.leases.set(lease.id, lease)
-    expect((await box.run(['touch', lease.id, '--idle', '5m', '--provider', 'process', '--json'])).status).toBe(0)
+    expect((await box.run(['heartbeat', lease.id, '--idle', '5m', '--provider', 'process', '--json'])).status).toBe(0)
     expect(coordinator.seen[0]?.body).toEqual({ idleTimeoutSeconds: 300, expectedProvider: 'process' })
     lease.endedAt = '2030-01-01T00:00:00.000Z'
     expect(await box.run(['heartbeat', lease.id])).toMatchObject({ status: 1, err: expect.stringContaining('lease_ended') })
@@ -222,21 +222,21 @@ describe('reading leases', () => {
 
 describe('claims list', () => {
   it('prints the documented object, creates nothing, and exits 2 on a problem', async () => {
-    const { status, out } = await box.run(['claims', 'list', '--json'])
+    const { status, out } = await box.run(['admin', 'claims', 'list', '--json'])
     expect(status).toBe(0)
     expect(JSON.parse(out)).toEqual({ version: 1, source: 'local-claims', claims: [], problems: [] })
     expect(existsSync(box.data)).toBe(false)
     await box.run(['warmup'])
     mkdirSync(join(box.data, 'claims'), { recursive: true })
     writeFileSync(join(box.data, 'claims/lh_000000000001.json'), '{')
-    const bad = await box.run(['claims', 'list', '--json'])
+    const bad = await box.run(['admin', 'claims', 'list', '--json'])
     expect(bad.status).toBe(2)
     const list = JSON.parse(bad.out) as { claims: unknown[]; problems: unknown[] }
     expect([list.claims.length, list.problems]).toEqual([
       1,
       [{ file: join(box.data, 'claims/lh_000000000001.json'), problem: 'is not JSON' }],
     ])
-    expect(await box.run(['claims', 'list'])).toMatchObject({
+    expect(await box.run(['admin', 'claims', 'list'])).toMatchObject({
       status: 2,
       out: expect.stringContaining('brave-otter'),
       err: expect.stringContaining('is not JSON'),

@@ -106,7 +106,7 @@ describe('application files', () => {
   }
   const validate = (change: (text: string) => string | Buffer) => {
     for (const [name, text] of Object.entries(files)) write(name, change(text))
-    return box.run(['prune', 'validate', '--file', 'releases.yaml', '--json'], { environment: {} })
+    return box.run(['swarm', 'validate', '--file', 'releases.yaml', '--json'], { environment: {} })
   }
 
   it.each<(typeof saved)[number]>([...saved, ['a quoted wave', (text) => text.replace('wave: 1', 'wave: "1"')]])(

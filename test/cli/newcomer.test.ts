@@ -50,7 +50,7 @@ describe('a create', () => {
 
 describe('a lease that is not there', () => {
   const advice = '"leasehold list --all"'
-  it.each([[['status']], [['stop']], [['heartbeat']], [['lease', 'release']], [['lease', 'get']]])(
+  it.each([[['status']], [['stop']], [['heartbeat']]])(
     '%j by slug says that slugs name live leases only; by id it does not',
     async (words) => {
       const bySlug = await box.run([...words, 'over'])

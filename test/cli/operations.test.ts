@@ -100,14 +100,14 @@ describe('the other commands', () => {
     [['admin', 'release', 'lh_0123456789ab', '--delete'], 'POST', '/v1/admin/leases/lh_0123456789ab/release', { delete: true }],
     [['admin', 'delete', 'lh_0123456789ab', '--force'], 'POST', '/v1/admin/leases/lh_0123456789ab/delete', {}],
     [
-      ['token', 'create', 'ci', '--role', 'operator', '--project', 'web', '--expires', '30d'],
+      ['admin', 'token', 'create', 'ci', '--role', 'operator', '--project', 'web', '--expires', '30d'],
       'POST',
       '/v1/tokens',
       { name: 'ci', role: 'operator', project: 'web', expiresInSeconds: 2_592_000 },
     ],
-    [['token', 'revoke', 'tk_1'], 'DELETE', '/v1/tokens/tk_1', undefined],
-    [['project', 'create', 'web'], 'POST', '/v1/projects', { name: 'web' }],
-    [['project', 'delete', 'web'], 'DELETE', '/v1/projects/web', undefined],
+    [['admin', 'token', 'revoke', 'tk_1'], 'DELETE', '/v1/tokens/tk_1', undefined],
+    [['admin', 'project', 'create', 'web'], 'POST', '/v1/projects', { name: 'web' }],
+    [['admin', 'project', 'delete', 'web'], 'DELETE', '/v1/projects/web', undefined],
     [
       ['backend', 'add', 'lab', '--provider', 'process', '--project', 'web', '--set', 'graceSeconds=10', '--set', 'mode=auto', '--default'],
       'POST',
@@ -130,8 +130,8 @@ describe('the other commands', () => {
     [['hold', 'remove', 'hd_1'], 'DELETE', '/v1/holds/hd_1', undefined],
     [['freeze', '--reason', 'r'], 'POST', '/v1/freezes', { reason: 'r' }],
     [['freeze', '--scope', 'machine:x', '--reason', 'r'], 'POST', '/v1/freezes', { scope: 'machine:x', reason: 'r' }],
-    [['unfreeze'], 'DELETE', '/v1/freezes/*', undefined],
-    [['unfreeze', '--scope', 'machine:x'], 'DELETE', '/v1/freezes/machine%3Ax', undefined],
+    [['freeze', '--lift'], 'DELETE', '/v1/freezes/*', undefined],
+    [['freeze', '--lift', '--scope', 'machine:x'], 'DELETE', '/v1/freezes/machine%3Ax', undefined],
   ] as const)('%j sends %s %s', async (argv, method, path, body) => {
     const object = { ...leaseView(), name: 'n', targetType: 'lease', targetID: 't', until: null, project: 'p' }
     coordinator.override = () => ({
@@ -141,14 +141,14 @@ describe('the other commands', () => {
     const { status, out, err } = await box.run([...argv, '--json'])
     expect([status, err]).toEqual([0, ''])
     expect(only(coordinator.seen)).toMatchObject({ method, path, body })
-    expect(JSON.parse(out)).toEqual(argv[0] === 'token' && argv[1] === 'create' ? { ...object, secret: 's3' } : object)
+    expect(JSON.parse(out)).toEqual(argv[1] === 'token' && argv[2] === 'create' ? { ...object, secret: 's3' } : object)
   })
 
   it.each([
-    [['instances', '--state', 'busy'], '/v1/instances', 'instances', { state: 'busy' }],
+    [['admin', 'instances', '--state', 'busy'], '/v1/instances', 'instances', { state: 'busy' }],
     [['findings', '--state', 'open'], '/v1/findings', 'findings', { state: 'open' }],
-    [['token', 'list'], '/v1/tokens', 'tokens', {}],
-    [['project', 'list'], '/v1/projects', 'projects', {}],
+    [['admin', 'token', 'list'], '/v1/tokens', 'tokens', {}],
+    [['admin', 'project', 'list'], '/v1/projects', 'projects', {}],
     [['backend', 'list', '--project', 'web'], '/v1/backends', 'backends', { project: 'web' }],
     [['hold', 'list'], '/v1/holds', 'holds', {}],
     [['freeze', '--list'], '/v1/freezes', 'freezes', {}],
@@ -161,7 +161,7 @@ describe('the other commands', () => {
 
   it('in text mode a new token is the secret alone on stdout, so a script can capture it', async () => {
     coordinator.override = () => ({ status: 201, body: { token: { id: 'tk_1', name: 'ci', role: 'user', project: null }, secret: 's3' } })
-    expect(await box.run(['token', 'create', 'ci'])).toEqual({
+    expect(await box.run(['admin', 'token', 'create', 'ci'])).toEqual({
       status: 0,
       out: 's3\n',
       err: expect.stringMatching(/ci \(tk_1\), role user, all projects/),

@@ -42,7 +42,7 @@ describe('the commands of applications', () => {
     await database.drop()
     scratch.remove()
   })
-  const prune = (...words: string[]): Promise<Result> => box.run(['prune', ...words])
+  const prune = (...words: string[]): Promise<Result> => box.run(['swarm', ...words])
   const json = async <T>(...words: string[]): Promise<T> => {
     const { status, out, err } = await prune(...words, '--json')
     expect({ status, err }).toEqual({ status: 0, err: '' })
@@ -78,7 +78,7 @@ describe('the commands of applications', () => {
     expect(await prune('status', '--check')).toMatchObject({ status: 0, err: '' })
     expect((await prune('plan', '--check')).status).toBe(0)
     expect((await prune('plan', 'edge')).out).toMatch(/no changes\n$/)
-    expect((await box.run(['audit', 'list'])).out).toContain(`application-applied edge, plan ${hash.slice(0, 12)}`)
+    expect((await box.run(['admin', 'audit', 'list'])).out).toContain(`application-applied edge, plan ${hash.slice(0, 12)}`)
     expect((await prune('status', 'edge')).out).toMatch(/last request +by admin .*: applied: /)
   })
 
@@ -165,7 +165,7 @@ describe('the commands of applications', () => {
     expect(claimed).toEqual({ status: 0, err: '', out: expect.stringMatching(/^Claimed web for edge.*revision 1\n$/) })
     const [before] = fake.objects('config').filter(({ name }) => name === current)
     expect(before?.labels[recordLabels.owner]).toBe('cd/default/edge:release/web')
-    expect((await box.run(['audit', 'list'])).out).toContain('release-claim')
+    expect((await box.run(['admin', 'audit', 'list'])).out).toContain('release-claim')
     expect(await prune(...command, '--reason', 'again')).toMatchObject({
       status: 2,
       err: expect.stringMatching(/nothing to claim/) as string,
@@ -268,19 +268,19 @@ describe('prune apply against a fake coordinator', () => {
     ['failed', 1],
   ])('ends as the sync ended: %s is %i', async (outcome, code) => {
     play({ request }, ended(outcome))
-    const { status, out } = await box.run(['prune', 'apply', 'edge'])
+    const { status, out } = await box.run(['swarm', 'apply', 'edge'])
     expect({ status, out: out.split(';')[0]?.trim() }).toEqual({ status: code, out: `edge: ${outcome}: so it is` })
     expect(out.includes('pending prune')).toBe(outcome === 'unchanged')
   })
 
   it('retries if the coordinator is briefly unavailable', async () => {
     play('drop', { request }, ended('applied'))
-    expect((await box.run(['prune', 'apply', 'edge'])).status).toBe(0)
+    expect((await box.run(['swarm', 'apply', 'edge'])).status).toBe(0)
   })
 
   it("reports being superseded by a later request, and does not mistake another request's result for its own", async () => {
     play({ request: { ...request, id: 'rq_2' }, ...ended('applied', 'rq_0') })
-    const { status, err } = await box.run(['prune', 'apply', 'edge'])
+    const { status, err } = await box.run(['swarm', 'apply', 'edge'])
     expect({ status, err }).toEqual({
       status: 1,
       err: expect.stringMatching(/rq_1 was superseded.*"leasehold swarm status edge"/),
@@ -289,7 +289,7 @@ describe('prune apply against a fake coordinator', () => {
 
   it('exits 5 on a timeout', async () => {
     play({ request })
-    const { status, err } = await box.run(['prune', 'apply', 'edge', '--wait-timeout', '1ms'])
+    const { status, err } = await box.run(['swarm', 'apply', 'edge', '--wait-timeout', '1ms'])
     expect({ status, err }).toEqual({
       status: 5,
       err: expect.stringMatching(/rq_1 is still running after 0\.001 s.*"leasehold swarm status edge"/),

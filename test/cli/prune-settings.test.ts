@@ -41,13 +41,13 @@ describe('the settings of applications', () => {
     [['--prune-grace', '1m', '--prune-volume-grace', '0'], 0, false],
     [['--prune-volume-grace=-1d'], 2, false],
   ])('warn only if volumes lose their wait unasked: %j', async (flags, status, warns) => {
-    const result = await box.run(['config', '--appset-file', '/a', '--swarms', 'unix:///none', ...flags])
+    const result = await box.run(['admin', 'config', '--appset-file', '/a', '--swarms', 'unix:///none', ...flags])
     expect([result.status, result.err.includes('instead of 7 days later')]).toEqual([status, warns])
   })
 
   it('accept the Swarms to abandon as a comma-separated list', async () => {
-    expect(shown(await box.run(['config', '--abandon', 'west,east']), 'abandon')).toContain('west,east | flag --abandon')
-    expect((await box.run(['config', '--abandon', 'west,'])).status).toBe(2)
+    expect(shown(await box.run(['admin', 'config', '--abandon', 'west,east']), 'abandon')).toContain('west,east | flag --abandon')
+    expect((await box.run(['admin', 'config', '--abandon', 'west,'])).status).toBe(2)
   })
 
   it.each([
@@ -56,7 +56,7 @@ describe('the settings of applications', () => {
     ['nodeEngines:\n  w2: tcp://w2:2375\n', 2, 'invalid address for the node "w2"'],
   ])('say how nodes are reached: %j', async (text, status, said) => {
     writeFileSync(join(box.root, 'repository', 'leasehold.yml'), text)
-    const result = await box.run(['config'])
+    const result = await box.run(['admin', 'config'])
     expect([result.status, result.out + result.err]).toEqual([status, expect.stringContaining(said)])
   })
 
@@ -65,7 +65,7 @@ describe('the settings of applications', () => {
       join(box.root, 'repository', 'leasehold.yml'),
       'appsetFile: apps/applications.yaml\ncontrollerId: prod\nswarms:\n  "": unix:///run/docker.sock\n  west: ssh://ops@west\n',
     )
-    const result = await box.run(['config'])
+    const result = await box.run(['admin', 'config'])
     expect(result.status).toBe(0)
     expect(shown(result, 'appsetFile')).toContain(join(box.root, 'repository', 'apps/applications.yaml'))
     expect(shown(result, 'controllerId')).toMatch(/\| prod \| file .*leasehold\.yml:2/)
@@ -89,13 +89,13 @@ describe('the settings of applications', () => {
     for (const [given, message] of cases) {
       const set = Object.fromEntries(Object.entries(given).map(([name, value]) => [`LEASEHOLD_${name}`, value]))
       const environment = { ...box.environment, ...set }
-      for (const command of [['serve'], ['prune', 'controller']]) {
+      for (const command of [['serve'], ['swarm', 'controller']]) {
         const { status, out, err } = await box.run(command, { environment })
         expect({ given, status, out }).toEqual({ given, status: 2, out: '' })
         expect(err).toMatch(message)
         expect(err).not.toContain('secret@')
       }
-      const { err } = await box.run(['config'], { environment })
+      const { err } = await box.run(['admin', 'config'], { environment })
       expect(err).toMatch(message)
     }
   })
@@ -111,7 +111,7 @@ describe('the settings of applications', () => {
 
   it('report a LEASEHOLD_DOCKER_HOST that applications cannot use, if there are any, without its password', async () => {
     const start = (...more: string[]) =>
-      box.run(['config', ...more], { environment: { ...box.environment, LEASEHOLD_DOCKER_HOST: 'ssh://ops:hunter2@manager' } })
+      box.run(['admin', 'config', ...more], { environment: { ...box.environment, LEASEHOLD_DOCKER_HOST: 'ssh://ops:hunter2@manager' } })
     const { err } = await start('--appset-file', '/a')
     expect(err).toMatch(/serve would fail to start: LEASEHOLD_DOCKER_HOST .*ssh:\/\/ address must not contain a password/)
     expect(err).not.toContain('hunter2')
@@ -121,13 +121,13 @@ describe('the settings of applications', () => {
   })
 
   it('that have no effect without an app set are reported', async () => {
-    const { status, err } = await box.run(['config', '--controller-id', 'prod'])
+    const { status, err } = await box.run(['admin', 'config', '--controller-id', 'prod'])
     expect(status).toBe(0)
     expect(err).toEqual(mentions('warning', 'controllerId', '--controller-id', 'appsetFile'))
   })
 
   it('are required by prune controller', async () => {
-    const { status, err } = await box.run(['prune', 'controller'])
+    const { status, err } = await box.run(['swarm', 'controller'])
     expect({ status, err }).toEqual({
       status: 2,
       err: expect.stringMatching(/no app set.*--appset-file/) as string,

@@ -25,12 +25,11 @@ const releases = 'releases:\n- name: web\n  compose: [compose.yml]\n  values: [v
 const compose = 'services:\n  web: {image: "web:${TAG}", configs: [site]}\nconfigs: {site: {file: ../shared/site.conf}}\n'
 
 describe('swarm validate', () => {
-  it('reports a value that Swarm would reject, also under the alias prune', async () => {
+  it('reports a value that Swarm would reject', async () => {
     put({ 'releases.yaml': releases, 'compose.yml': 'services:\n  web: {image: "Web:1"}\n', 'values.yml': '' })
     const result = await validate('--file', 'releases.yaml')
     expect(result.status).toBe(2)
     expect(result.out + result.err).toContain('service web_web: image "Web:1" is not a valid reference')
-    expect(await box.run(['prune', 'validate', '--file', 'releases.yaml'])).toEqual(result)
   })
 
   it('says what the releases of a good file are made of, and ends with 0', async () => {

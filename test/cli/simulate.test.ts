@@ -17,7 +17,7 @@ afterEach(async () => {
   await coordinator.close()
 })
 
-const simulate = (...words: string[]) => box.run(['simulate', ...words])
+const simulate = (...words: string[]) => box.run(['admin', 'simulate', ...words])
 const json = async <T>(...words: string[]): Promise<T> => {
   const { status, out, err } = await simulate(...words, '--json')
   expect([status, err]).toEqual([0, ''])
@@ -28,7 +28,7 @@ const launch = (...words: string[]) =>
 
 const commands = [['list'], ['launch'], ['copy'], ['set'], ['remove'], ['fault', 'add'], ['fault', 'list'], ['fault', 'clear']]
 
-describe('leasehold simulate', () => {
+describe('leasehold admin simulate', () => {
   it.each(commands.map((words) => [words.join(' '), words] as const))(
     '%s has a help page with an example, and refuses unknown flags',
     async (_name, words) => {

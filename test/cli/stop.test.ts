@@ -24,14 +24,12 @@ const only = <T>(list: T[]): T => {
   return list[0] as T
 }
 
-describe('lease release and stop', () => {
+describe('stop', () => {
   const warm = async (...more: string[]): Promise<LeaseView> => JSON.parse((await box.run(['warmup', '--json', ...more])).out) as LeaseView
 
   it.each([
-    [['lease', 'release'], {}],
-    [['lease', 'release', '--delete'], { delete: true }],
-    [['lease', 'release', '--no-delete'], { delete: false }],
     [['stop'], { delete: true }],
+    [['stop', '--retain'], { delete: false }],
     [['release'], { delete: true }],
   ])('%j sends %j', async (words, body) => {
     const { id } = await warm()
@@ -46,8 +44,8 @@ describe('lease release and stop', () => {
     expect([(await box.run(['stop', 'exp'])).status, coordinator.calls('POST', /release$/).length]).toEqual(isNewest ? [0, 1] : [4, 0])
   })
 
-  it.each(['lease', 'admin'])('%s release refuses --no-delete with --delete, and sends nothing', async (group) => {
-    const { status, err } = await box.run([group, 'release', (await warm()).id, '--no-delete', '--delete'])
+  it('admin release refuses --no-delete with --delete, and sends nothing', async () => {
+    const { status, err } = await box.run(['admin', 'release', (await warm()).id, '--no-delete', '--delete'])
     expect([status, err, coordinator.calls('POST', /\/release$/)]).toEqual([2, expect.stringContaining('--delete and --no-delete'), []])
   })
 
@@ -201,7 +199,7 @@ describe('lease release and stop', () => {
     expect(only(claims()).leaseID).toBe(lease.id)
   })
 
-  it.each([['list'], ['status'], ['lease get']])('%s drops the claim of a lease that is seen to be gone, and no other', async (words) => {
+  it.each([['list'], ['status']])('%s drops the claim of a lease that is seen to be gone, and no other', async (words) => {
     const gone = await warm('--slug', 'gone')
     const live = await warm('--slug', 'live')
     Object.assign(coordinator.leases.get(gone.id) as LeaseView, {

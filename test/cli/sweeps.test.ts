@@ -54,34 +54,34 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(out).toMatch(/^ +1 {2}orphan\.owner-ended {2}\w/m)
     expect(out).toMatch(/BLOCKED BY/)
     expect(out).toMatch(new RegExp(`^${key} .*"report".*; quarantine: 1 more .*until 2029-12-31T23:16:`, 'm'))
-    expect(await json<SweepView[]>('sweeps')).toEqual([])
+    expect(await json<SweepView[]>('sweep', 'list')).toEqual([])
   })
 
   it('removals lists unverified deletions with actor, reason and next step; an operator acknowledges or closes one by id', async () => {
-    expect((await box.run(['removals'])).err).toContain('no open removals')
+    expect((await box.run(['admin', 'removals'])).err).toContain('no open removals')
     bench.provider.onRead = () => ({ kind: 'unknown', error: 'HTTP 500' })
     const { lease } = await bench.lease({ slug: 'wet-heron', ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     await releaseLease(bench.engine.context, root, lease.id, {})
     const [removal] = await until(async () => {
-      const open = await json<RemovalView[]>('removals')
+      const open = await json<RemovalView[]>('admin', 'removals')
       return open[0]?.failures === 1 ? open : undefined
     }, 'it failed')
     const id = removal?.id ?? ''
-    const { out } = await box.run(['removals'])
+    const { out } = await box.run(['admin', 'removals'])
     expect(out).toMatch(/^ID +STATE +NAME +LEASE +OWNER +CAUSE +SINCE +REMAINING +REASON +NEXT STEP/m)
     expect(out).toMatch(new RegExp(`^${id} .*wet-heron \\(lh_.*released.*HTTP 500.* at 20`, 'm'))
-    expect((await box.run(['removals', '--stuck'])).err).toContain('1 open removal in total')
-    const shown = await box.run(['removal', 'show', id])
+    expect((await box.run(['admin', 'removals', '--stuck'])).err).toContain('1 open removal in total')
+    const shown = await box.run(['admin', 'removals', 'show', id])
     expect(shown.out).toContain(`fingerprint  ${removal?.fingerprint}`)
     for (const argv of [
-      ['acknowledge-absence', id],
+      ['acknowledge', id],
       ['close', id],
-      ['acknowledge-absence', id, '--reason', 'r'],
+      ['acknowledge', id, '--reason', 'r'],
     ])
-      expect((await box.run(['removal', ...argv])).status, argv.join(' ')).toBe(2)
-    const early = await box.run(['removal', 'acknowledge-absence', id, '--fingerprint', removal?.fingerprint ?? '', '--reason', 'r'])
+      expect((await box.run(['admin', 'removals', ...argv])).status, argv.join(' ')).toBe(2)
+    const early = await box.run(['admin', 'removals', 'acknowledge', id, '--fingerprint', removal?.fingerprint ?? '', '--reason', 'r'])
     expect([early.status, early.err]).toEqual([1, expect.stringContaining('no missing resource to acknowledge')])
-    expect((await box.run(['removal', 'close', id, '--reason', 'r'])).err).toContain('still being retried')
+    expect((await box.run(['admin', 'removals', 'close', id, '--reason', 'r'])).err).toContain('still being retried')
     await store.write((tx) =>
       tx.db
         .updateTable('removals')
@@ -91,15 +91,15 @@ describe('sweep, orphans, sweeps and explain', () => {
     )
     expect((await box.run(['list'])).out).not.toContain('may still exist')
     const left = `box ${lease.cloudID} in ${lease.location}`
-    expect((await box.run(['removal', 'close', id, '--reason', 'ended by hand'])).out).toContain(
+    expect((await box.run(['admin', 'removals', 'close', id, '--reason', 'ended by hand'])).out).toContain(
       `${id} without verifying deletion.\nRemaining resources: ${left}, and possibly more (${lease.cloudID} could not be read: HTTP 500)\n`,
     )
     // Closed is not gone: the lease stays listed until the deletion is verified.
     expect((await box.run(['list'])).out).toMatch(
       new RegExp(`^${lease.id} .*closed by \\S+, ${left}, and possibly more \\(.*\\) may still exist`, 'm'),
     )
-    expect(await json<RemovalView>('removal', 'show', id)).toMatchObject({ state: 'closed', closedReason: 'ended by hand' })
-    expect((await box.run(['removal', 'show', 'rm_none'])).status).toBe(4)
+    expect(await json<RemovalView>('admin', 'removals', 'show', id)).toMatchObject({ state: 'closed', closedReason: 'ended by hand' })
+    expect((await box.run(['admin', 'removals', 'show', 'rm_none'])).status).toBe(4)
     bench.provider.onRead = undefined
     bench.provider.boxes.delete(lease.cloudID ?? '')
   })
@@ -114,24 +114,24 @@ describe('sweep, orphans, sweeps and explain', () => {
       expect((await box.run(['sweep', ...flags])).status).toBe(2)
     // A reason is required, for later audits.
     for (const said of [[], ['--reason', ' ']])
-      expect(await box.run(['approve', 'pl_0123456789ab', ...said])).toMatchObject({
+      expect(await box.run(['plans', 'approve', 'pl_0123456789ab', ...said])).toMatchObject({
         status: 2,
         err: expect.stringContaining('--reason TEXT'),
       })
-    expect(await box.run(['approve', 'pl_0123456789ab', '--reason', 'r'])).toMatchObject({
+    expect(await box.run(['plans', 'approve', 'pl_0123456789ab', '--reason', 'r'])).toMatchObject({
       status: 4,
       err: expect.stringContaining('leasehold plans'),
     })
-    expect((await box.run(['approve', 'pl_01', '--reason', 'r'])).err).toContain('too short')
+    expect((await box.run(['plans', 'approve', 'pl_01', '--reason', 'r'])).err).toContain('too short')
     expect((await box.run(['plans', 'nonsense'])).status).toBe(4)
-    expect((await box.run(['approve'])).status).toBe(2)
+    expect((await box.run(['plans', 'approve'])).status).toBe(2)
   })
 
-  it('sweep --let-pass needs a reason, one backend and counts that were implausible', async () => {
-    expect((await box.run(['sweep', '--let-pass', 'local'])).err).toContain('--reason')
+  it('sweep --override needs a reason, one backend and counts that were implausible', async () => {
+    expect((await box.run(['sweep', '--override', 'local'])).err).toContain('--reason')
     expect((await box.run(['sweep', '--reason', 'x'])).err).toContain('--override')
-    expect((await box.run(['sweep', '--let-pass', 'local', '--reason', 'x', '--dry-run'])).status).toBe(2)
-    const { status, err } = await box.run(['sweep', '--let-pass', 'local', '--reason', 'it was emptied'])
+    expect((await box.run(['sweep', '--override', 'local', '--reason', 'x', '--dry-run'])).status).toBe(2)
+    const { status, err } = await box.run(['sweep', '--override', 'local', '--reason', 'it was emptied'])
     expect([status === 0, err]).toEqual([false, expect.stringContaining('"local" has no failed inventory check')])
   })
 
@@ -144,23 +144,23 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(out).toContain(`Delete mode would start deleting 1 group:\n  ${key}\n`)
   })
 
-  it('orphans lists what sweeps found with its quarantine, narrowed by code', async () => {
-    const { status, out, err } = await box.run(['orphans'])
+  it('findings lists what sweeps found with its quarantine, narrowed by code', async () => {
+    const { status, out, err } = await box.run(['findings'])
     expect([status, err]).toEqual([0, expect.stringContaining('leasehold explain ID')])
     expect(out).toMatch(/^ID +CODE +STATE +TARGET +REASON +FIRST SEEN +LAST SEEN +TIMES +QUARANTINE +ELIGIBLE +MESSAGE$/m)
     expect(out).toMatch(
       new RegExp(`^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1 sweep, started .* ago +grace period over `, 'm'),
     )
-    expect(await json<FindingView[]>('orphans', '--code', 'contradiction')).toEqual([])
-    expect(await json<FindingView[]>('orphans', '--code', 'orphan', '--all')).toHaveLength(1)
-    expect((await box.run(['orphans', '--code', 'missing'])).err).toContain('1 open finding in total')
+    expect(await json<FindingView[]>('findings', '--code', 'contradiction')).toEqual([])
+    expect(await json<FindingView[]>('findings', '--code', 'orphan', '--state', 'all')).toHaveLength(1)
+    expect((await box.run(['findings', '--code', 'missing'])).err).toContain('1 open finding in total')
   })
 
   it('an empty list that a filter narrowed says how many there are without it, and never that all is well', async () => {
     const said = async (...argv: string[]): Promise<string> => (await box.run(argv)).err.replace('leasehold: ', '').trim()
-    expect(await said('orphans', '--older-than', '2d')).toContain('1 open finding in total')
     expect(await said('findings', '--older-than', '2d')).toContain('1 open finding in total')
-    expect(await said('instances', '--older-than', '2d')).toMatch(/\d instances in total/)
+    expect(await said('findings', '--older-than', '2d')).toContain('1 open finding in total')
+    expect(await said('admin', 'instances', '--older-than', '2d')).toMatch(/\d instances in total/)
     expect(await said('list', '--all', '--older-than', '2d')).toMatch(/\d leases in total/)
     expect((await said('list', '--older-than', '2d')).split('\n')[0]).not.toContain('warmup')
     // Control: an unfiltered empty list says so.
@@ -179,34 +179,34 @@ describe('sweep, orphans, sweeps and explain', () => {
 
   it('orphans, findings, list and instances take the same filters, and a misspelt one is exit 2 with the valid values', async () => {
     const ids = async (...argv: string[]) => (await json<{ id: string }[]>(...argv)).length
-    expect(await ids('orphans', '--owner', 'admin', '--kind', 'box', '--project', 'default')).toBe(1)
-    expect(await ids('orphans', '--older-than', '2d')).toBe(0)
-    expect(await ids('orphans', '--older-than', '1s')).toBe(1)
+    expect(await ids('findings', '--owner', 'admin', '--kind', 'box', '--project', 'default')).toBe(1)
+    expect(await ids('findings', '--older-than', '2d')).toBe(0)
+    expect(await ids('findings', '--older-than', '1s')).toBe(1)
     expect(await ids('findings', '--owner', 'admin', '--state', 'open')).toBe(1)
     expect(await ids('list', '--kind', 'box', '--older-than', '1m')).toBe(2)
-    expect(await ids('instances', '--owner', 'admin', '--older-than', '1m')).toBe(2)
+    expect(await ids('admin', 'instances', '--owner', 'admin', '--older-than', '1m')).toBe(2)
     for (const [argv, said] of [
-      [['orphans', '--backend', 'nope'], 'no backend "nope" is known here; available: local'],
-      [['sweeps', '--backend', 'nope'], 'no backend "nope" is known here; available: local'],
-      [['orphans', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['findings', '--backend', 'nope'], 'no backend "nope" is known here; available: local'],
+      [['sweep', 'list', '--backend', 'nope'], 'no backend "nope" is known here; available: local'],
+      [['findings', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
       [['list', '--owner', 'nope'], 'no owner named "nope" is known here; available: admin'],
       [['list', '--provider', 'nope'], 'no provider "nope" is known here; available: process'],
-      [['instances', '--kind', 'nope'], 'no kind "nope" is known here; available: box'],
-      [['instances', '--state', 'nope'], 'state'],
+      [['admin', 'instances', '--kind', 'nope'], 'no kind "nope" is known here; available: box'],
+      [['admin', 'instances', '--state', 'nope'], 'state'],
       [['findings', '--state', 'nope'], 'state'],
-      [['orphans', '--code', 'nope'], 'code'],
-      [['orphans', '--owner', 'nope', '--owner', 'admin'], 'only once'],
-      [['orphans', '--label', 'team'], '--label must be key=value'],
-      [['orphans', '--label', 'team=nobody'], 'no resource with the label "team=nobody" is known here'],
+      [['findings', '--code', 'nope'], 'code'],
+      [['findings', '--owner', 'nope', '--owner', 'admin'], 'only once'],
+      [['findings', '--label', 'team'], '--label must be key=value'],
+      [['findings', '--label', 'team=nobody'], 'no resource with the label "team=nobody" is known here'],
       [['admin', 'leases', '--label', 'team=nobody'], 'no resource with the label "team=nobody" is known here'],
       [['sweep', '--backend', 'nope'], 'project "default" has no backend "nope"; available: local'],
       [['sweep', '--plan', '--backend', 'nope'], 'project "default" has no backend "nope"; available: local'],
       [['sweep', '--dry-run', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
-      [['sweep', '--let-pass', 'nope', '--reason', 'r'], 'project "default" has no backend "nope"; available: local'],
+      [['sweep', '--override', 'nope', '--reason', 'r'], 'project "default" has no backend "nope"; available: local'],
       [['plans', '--backend', 'nope'], 'no backend "nope" is known here; available: local'],
       [['plans', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
-      [['removals', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
-      [['audit', 'list', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['admin', 'removals', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['admin', 'audit', 'list', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
       [['admin', 'lease-audit', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
       [['backend', 'list', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
       [
@@ -214,11 +214,14 @@ describe('sweep, orphans, sweeps and explain', () => {
         'no project "nope" is known here; available: default, other',
       ],
       [['backend', 'remove', 'local', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
-      [['token', 'create', 'x', '--role', 'user', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [
+        ['admin', 'token', 'create', 'x', '--role', 'user', '--project', 'nope'],
+        'no project "nope" is known here; available: default, other',
+      ],
       [['warmup', '--backend', 'nope'], 'project "default" has no backend "nope"; available: local'],
       [['warmup', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
       [['run', '--backend', 'nope', '--', 'true'], 'project "default" has no backend "nope"; available: local'],
-      [['orphans', '--older-than', '2'], 'unit'],
+      [['findings', '--older-than', '2'], 'unit'],
       [['sweep', '--owner', 'admin'], 'unknown option'],
     ] as const) {
       const { status, out, err } = await box.run([...argv])
@@ -235,11 +238,11 @@ describe('sweep, orphans, sweeps and explain', () => {
         .where('lease_id', '=', leaseId as never)
         .execute(),
     )
-    const { out, err } = await box.run(['instances', '--owner', 'admin'])
+    const { out, err } = await box.run(['admin', 'instances', '--owner', 'admin'])
     expect(out).toMatch(/ UNKNOWN *$/m)
     expect(out).toMatch(/ owner *$/m)
     expect(err).toMatch(/1 of 2 rows .* owner is unknown/)
-    expect(await json('instances', '--owner', 'admin')).toContainEqual(expect.objectContaining({ unknown: ['owner'] }))
+    expect(await json('admin', 'instances', '--owner', 'admin')).toContainEqual(expect.objectContaining({ unknown: ['owner'] }))
     await store.write((tx) =>
       tx.db
         .updateTable('instances')
@@ -250,13 +253,13 @@ describe('sweep, orphans, sweeps and explain', () => {
   })
 
   it('sweeps lists reports, and shows one in full', async () => {
-    const [sweep] = await json<SweepView[]>('sweeps', '--limit', '1')
-    const { out } = await box.run(['sweeps'])
+    const [sweep] = await json<SweepView[]>('sweep', 'list', '--limit', '1')
+    const { out } = await box.run(['sweep', 'list'])
     expect(out).toMatch(new RegExp(`^${sweep?.id} +default/local +unsettled, 1 orphan +report .* 1 +1/1 complete +0 +`, 'm'))
-    const one = await box.run(['sweeps', sweep?.id ?? ''])
+    const one = await box.run(['sweep', 'show', sweep?.id ?? ''])
     expect(one.out).toContain('COVERAGE')
-    expect(await json<SweepView>('sweeps', sweep?.id ?? '')).toEqual(sweep)
-    expect((await box.run(['sweeps', 'sw_none'])).status).toBe(4)
+    expect(await json<SweepView>('sweep', 'show', sweep?.id ?? '')).toEqual(sweep)
+    expect((await box.run(['sweep', 'show', 'sw_none'])).status).toBe(4)
   })
 
   it('explain prints the evidence only with --verbose, with its time and source', async () => {

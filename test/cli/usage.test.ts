@@ -26,37 +26,28 @@ const commands = [
   ['admin', 'config'],
   ['run'],
   ['warmup'],
-  ['lease', 'create'],
-  ['lease', 'list'],
-  ['lease', 'get'],
-  ['lease', 'heartbeat'],
-  ['lease', 'release'],
   ['list'],
   ['status'],
   ['stop'],
   ['release'],
   ['heartbeat'],
-  ['touch'],
-  ['instances'],
+  ['admin', 'instances'],
   ['events'],
   ['findings'],
   ['explain'],
   ['receipt'],
-  ['audit', 'verify'],
-  ['audit', 'list'],
-  ['orphans'],
-  ['sweeps'],
+  ['admin', 'audit', 'verify'],
+  ['admin', 'audit', 'list'],
   ['sweep'],
   ['admin', 'lease-audit'],
   ['admin', 'leases'],
   ['admin', 'release'],
   ['admin', 'delete'],
-  ['token', 'create'],
-  ['token', 'list'],
-  ['token', 'revoke'],
-  ['project', 'create'],
-  ['project', 'list'],
-  ['project', 'delete'],
+  ['admin', 'token', 'list'],
+  ['admin', 'token', 'revoke'],
+  ['admin', 'project', 'create'],
+  ['admin', 'project', 'list'],
+  ['admin', 'project', 'delete'],
   ['fleet', 'create'],
   ['fleet', 'list'],
   ['fleet', 'scale'],
@@ -64,18 +55,17 @@ const commands = [
   ['backend', 'add'],
   ['backend', 'list'],
   ['backend', 'remove'],
-  ['config'],
   ['hold', 'add'],
   ['hold', 'list'],
   ['hold', 'remove'],
-  ['installation'],
-  ['installation', 'adopt'],
-  ['installation', 'fork'],
-  ['installation', 'rotate-key'],
+  ['admin', 'installation'],
+  ['admin', 'installation', 'adopt'],
+  ['admin', 'installation', 'fork'],
+  ['admin', 'installation', 'rotate-key'],
   ['freeze'],
-  ['unfreeze'],
+  ['freeze', '--lift'],
   ['doctor'],
-  ['claims', 'list'],
+  ['admin', 'claims', 'list'],
   ['swarm', 'plan'],
   ['swarm', 'apply'],
   ['swarm', 'status'],
@@ -97,14 +87,7 @@ describe('every command', () => {
     expect(out).toContain('Examples:\n  $ leasehold ')
     expect(out).toContain('--data <folder>')
     expect(await box.run(['help', ...words])).toEqual({ status, out, err })
-    expect(out).toMatch(
-      new RegExp(
-        `^Usage: leasehold ${name
-          .split(' ')[0]
-          ?.replace('touch', 'heartbeat')
-          .replace(/^release$/, 'stop')}`,
-      ),
-    )
+    expect(out).toMatch(new RegExp(`^Usage: leasehold ${name.split(' ')[0]?.replace(/^release$/, 'stop')}`))
   })
 
   it.each(commands.map((words) => [words.join(' '), words] as const))(
@@ -136,20 +119,19 @@ describe('the command line', () => {
   )
 
   it.each([
-    ['sweep list --backend sim', 'sweeps --backend sim'],
-    ['sweep show sw_1', 'sweeps sw_1'],
-    ['sweep --override sim --reason r', 'sweep --let-pass sim --reason r'],
-    ['plans approve pl_1 --reason r', 'approve pl_1 --reason r'],
-    ['plans cancel pl_1 --reason r', 'plans drop pl_1 --reason r'],
-    ['freeze --lift --scope s --reason r', 'unfreeze --scope s --reason r'],
-    ['findings --state all --code orphan --backend sim', 'orphans --all --code orphan --backend sim'],
-    ['admin removals list --stuck', 'removals --stuck'],
-    ['admin removals acknowledge rm_1 --fingerprint f --reason r', 'removal acknowledge-absence rm_1 --fingerprint f --reason r'],
-    ['admin token list', 'token list'],
-  ])('%s sends the same request as %s', async (...lines) => {
-    for (const line of lines) await box.run(line.split(' '))
-    expect(coordinator.seen).toHaveLength(2)
-    expect(coordinator.seen[0]).toEqual(coordinator.seen[1])
+    ['lease release brave-otter', "unknown command 'lease'"],
+    ['token list', "unknown command 'token'"],
+    ['prune apply edge', "unknown command 'prune'"],
+    ['sweeps', "unknown command 'sweeps'"],
+    ['unfreeze', 'leasehold freeze --lift'],
+    ['plans drop pl_3f9a1c0b7d22 --reason r', "unknown command 'drop'"],
+    ['hold delete hd_1', "unknown command 'delete'"],
+    ['admin removals acknowledge-absence rm_1', "unknown command 'acknowledge-absence'"],
+    ['sweep --approve pl_3f9a1c0b7d22 --reason r', "unknown option '--approve'"],
+    ['run --idle-timeout 5m -- true', "unknown option '--idle-timeout'"],
+  ])('%s is refused, and not taken for another command', async (line, message) => {
+    expect(await box.run(line.split(' '))).toEqual({ status: 2, out: '', err: expect.stringContaining(message) })
+    expect(coordinator.seen).toEqual([])
   })
 
   it('stop --retain releases without deleting', async () => {
@@ -171,7 +153,7 @@ describe('the command line', () => {
   })
 
   it('refuses a misspelt subcommand, and suggests the nearest', async () => {
-    expect(await box.run(['installation', 'forkk'])).toEqual({
+    expect(await box.run(['admin', 'installation', 'forkk'])).toEqual({
       status: 2,
       out: '',
       err: mentions('unknown command', 'forkk', 'fork?'),
@@ -208,18 +190,18 @@ describe('the command line', () => {
     [['run', '--', ''], /name is empty/],
     [['frobnicate', '--help'], /unknown command 'frobnicate'/],
     [['help', 'frobnicate'], /unknown command 'frobnicate'/],
-    [['lease', 'frobnicate', '--help'], /unknown command 'frobnicate'/],
+    [['fleet', 'frobnicate', '--help'], /unknown command 'frobnicate'/],
     [['freeze'], /--reason/],
     [['freeze', '--lift', '--list'], /--lift and --list/],
     [['stop', 'a', '--retain', '--delete'], /--retain.*--delete/],
     [['list', '-o', 'yaml'], /text, json/],
     [['completion', 'csh'], /bash, zsh, fish/],
     [['sweep', 'lsit'], /did you mean list/],
-    [['orphans', '--code', 'moon'], /--code must be one of orphan/],
-    [['sweeps', '--limit', '0'], /from 1 to 500/],
+    [['findings', '--code', 'moon'], /--code must be one of .*orphan/],
+    [['sweep', 'list', '--limit', '0'], /from 1 to 500/],
     [['explain'], /missing required argument/],
     [['hold', 'add', 'x', '--type', 'moon', '--reason', 'r'], /--type must be one of/],
-    [['token', 'create', 'x', '--role', 'king'], /--role must be one of/],
+    [['admin', 'token', 'create', 'x', '--role', 'king'], /--role must be one of/],
     [['run'], /no command/],
     [['run', '--reclaim', '--', 'true'], /requires --id/],
     [['run', '--id', 'x', '--ttl', '5m', '--', 'true'], /--ttl .*--id/],

@@ -7,6 +7,7 @@ import { jsonOf, runCommand } from './cli.ts'
 import { setDirectClocks, startMs } from './clock.ts'
 import { losses } from './compare.ts'
 import { markInPlace, readJson, releases, restoreData } from './fixtures.ts'
+import { respell } from './spellings.ts'
 
 const claimFiles = (data: string): string[] =>
   readdirSync(join(data, 'claims'))
@@ -39,14 +40,14 @@ describe.each(releases)('the claim files of release %s', (release) => {
     await markInPlace(join(data, 'direct/leasehold.db'))
     const run = <T>(line: string) => jsonOf<T>(runCommand(current, `${line} --json`, { LEASEHOLD_DATA: data, LEASEHOLD_URL: 'none' }))
     for (const [line, output] of Object.entries(readJson<object>(release, 'direct/reads.json')))
-      expect(losses(output, await run(line), line)).toEqual([])
+      expect(losses(output, await run(respell(line)), line)).toEqual([])
 
     await run('heartbeat active')
     await run('cleanup --provider simulated')
     expect(openClaims(data).list().claims).toMatchObject([{ slug: 'active' }])
-    expect(await run('simulate list')).not.toEqual([])
+    expect(await run('admin simulate list')).not.toEqual([])
     await run('stop active')
-    expect([claimFiles(data), await run('simulate list')]).toEqual([[], []])
-    await run('audit verify')
+    expect([claimFiles(data), await run('admin simulate list')]).toEqual([[], []])
+    await run('admin audit verify')
   })
 })

@@ -61,18 +61,18 @@ describe.each(releases)('release %s', (release) => {
           const { expiresAt } = await run<LeaseView>('status active')
           await coordinator.advance(1000)
           expect(Date.parse((await run<LeaseView>('heartbeat active')).expiresAt)).toBeGreaterThan(Date.parse(expiresAt))
-          await run('lease release active --delete')
+          await run('stop active --no-wait')
           const states = { active: 'gone', deleting: 'gone', retained: 'none', held: 'held', frozen: 'held' }
           expect(await cleanupStates(coordinator)).toMatchObject(states)
 
           const [freeze] = await run<{ scope: string }[]>('freeze --list')
           const [hold] = await run<{ id: string }[]>('hold list')
-          await run(`unfreeze --scope ${freeze?.scope}`)
+          await run(`freeze --lift --scope ${freeze?.scope}`)
           await run(`hold remove ${hold?.id}`)
           expect(await cleanupStates(coordinator)).toMatchObject({ ...states, held: 'gone', frozen: 'gone' })
-          expect(await run(`simulate list --path ${coordinator.data}/frozen.db`)).toEqual([])
+          expect(await run(`admin simulate list --path ${coordinator.data}/frozen.db`)).toEqual([])
           await sealAll(coordinator.store, coordinator.replicaId)
-          await run('audit verify')
+          await run('admin audit verify')
         })
       })
     },
@@ -115,9 +115,9 @@ describe('the comparison with a release', () => {
     const prepare = (target: string) => execute(target, "update holds set reason = 'other'; delete from audit where seq = 2")
     await withUpgraded(release, { prepare }, async (coordinator) => {
       expect(await lostAnswers(release, coordinator)).toContainEqual(expect.stringContaining('/v1/holds.holds[0].reason'))
-      expect((await coordinator.cli('audit verify')).exit).not.toBe(0)
+      expect((await coordinator.cli('admin audit verify')).exit).not.toBe(0)
       await coordinator.start()
-      await jsonOf(coordinator.cli('lease release active --delete --json'))
+      await jsonOf(coordinator.cli('stop active --no-wait --json'))
       expect(await cleanupStates(coordinator)).toMatchObject({ active: 'held' })
     })
   })
@@ -149,7 +149,7 @@ describe.each(cloudReleases)('release %s', (release) => {
           expect([await cleanupStates(coordinator), cloud.fake.left()]).toMatchObject([waiting, [1, 1, 1]])
 
           for (const { id } of leases.filter(({ slug }) => ['cloud', 'gave-up'].includes(slug)))
-            await jsonOf(cli(`lease release ${id} --delete --json`))
+            await jsonOf(cli(`stop ${id} --no-wait --json`))
           const finished = { ...waiting, 'gave-up': 'gone', cloud: 'gone' }
           expect([await cleanupStates(coordinator), cloud.fake.left()]).toMatchObject([finished, [0, 0, 0]])
         })

@@ -99,8 +99,11 @@ const saveDirect = async (build: Build, data: string): Promise<void> => {
   setDirectClocks(data, startMs)
   await run('warmup --slug active --ttl 12h --idle 6h --label team=web')
   await run('warmup --slug expired --ttl 1m')
-  const claims = await run('claims list')
-  saveJson('direct/reads.json', withoutProse({ 'claims list': claims, 'claims show active': await run('claims show active') }))
+  const claims = await run('admin claims list')
+  saveJson(
+    'direct/reads.json',
+    withoutProse({ 'admin claims list': claims, 'admin claims show active': await run('admin claims show active') }),
+  )
   saveData('direct', data)
   files.set('direct/data/direct/leasehold.db.sql', dumpSqlite(join(data, 'direct/leasehold.db'), anonymize))
 }

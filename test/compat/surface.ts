@@ -62,7 +62,7 @@ const exportedNames = (file: string): string[] =>
 
 export const namesIn = async (build: Build) => {
   const environment = { LEASEHOLD_URL: 'none' }
-  const settings = await jsonOf<{ name: string; environment: string }[]>(runCommand(build, 'config --json', environment))
+  const settings = await jsonOf<{ name: string; environment: string }[]>(runCommand(build, 'admin config --json', environment))
   const texts = [readFileSync(join(build.root, 'bin/leasehold'), 'utf8'), ...sourcesOf(build.root).map(({ text }) => text)]
   const mentioned = new Set(texts.flatMap((text) => text.match(/\bLEASEHOLD_[A-Z_]*[A-Z]\b/g) ?? []))
   const manifest = JSON.parse(readFileSync(join(build.root, 'package.json'), 'utf8')) as { bin: object; exports?: string | object }

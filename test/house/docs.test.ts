@@ -146,7 +146,7 @@ describe('the documents', () => {
     const named = documents.flatMap((file) => commandsIn(read(file)))
     expect(named.length).toBeGreaterThan(100)
     expect(named.filter((line) => !isVisible(line, helps))).toEqual([])
-    expect(['dance', 'admin dance', 'list --dance', 'orphans'].filter((line) => isVisible(line, helps))).toEqual([])
+    expect(['dance', 'admin dance', 'list --dance', 'machine'].filter((line) => isVisible(line, helps))).toEqual([])
   })
 
   it('would not hide a dead link, path, test or command', () => {

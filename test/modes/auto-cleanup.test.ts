@@ -104,7 +104,7 @@ it('shows that the hold or freeze on a released box has ended', slow, async () =
   await run(`stop ${id}`)
   expect(await heldBy()).toBe('freeze')
   expect((await run(`explain ${id}`)).out).toContain('After that, it will be deleted by automatic cleanup')
-  await run('unfreeze')
+  await run('freeze --lift')
   expect(await heldBy()).toBe('freeze, which has ended')
 })
 
@@ -117,6 +117,6 @@ it('shows the hold on a disk that remains after a freeze has ended', slow, async
   const heldBy = async () => (await json(`status ${id}`)).cleanup.heldBy
   await run(`stop ${id}`)
   expect(await heldBy()).toBe(hold)
-  for (const line of ['freeze --reason incident', `stop ${id}`, 'unfreeze']) await run(line)
+  for (const line of ['freeze --reason incident', `stop ${id}`, 'freeze --lift']) await run(line)
   expect(await heldBy()).toBe(hold)
 })

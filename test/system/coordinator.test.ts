@@ -70,9 +70,9 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
       'nothing is left',
       10_000,
     )
-    const [lease] = JSON.parse((await cli('lease', 'list', '--json')).stdout) as LeaseView[]
+    const [lease] = JSON.parse((await cli('list', '--json')).stdout) as LeaseView[]
     expect(lease).toMatchObject({ state: 'released', cleanup: { state: 'gone' } })
-    expect(JSON.parse((await cli('claims', 'list', '--json')).stdout)).toMatchObject({
+    expect(JSON.parse((await cli('admin', 'claims', 'list', '--json')).stdout)).toMatchObject({
       version: 1,
       source: 'local-claims',
       claims: [],
@@ -87,7 +87,7 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
     execFileSync('mkfifo', [fifo])
     const run = cli('run', '--ttl', '10m', '--', 'sh', '-c', `echo started; : > ${fifo}.awaited; read word < ${fifo}; echo "$word"; exit 3`)
     const [lease] = await until(async () => {
-      const rows = JSON.parse((await cli('lease', 'list', '--json')).stdout) as LeaseView[]
+      const rows = JSON.parse((await cli('list', '--json')).stdout) as LeaseView[]
       return rows[0]?.state === 'active' ? rows : undefined
     }, 'the lease is active')
     await until(() => existsSync(`${fifo}.awaited`), 'the command runs')
@@ -137,7 +137,7 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
   it("a lease's token works inside its box, and the box ends by its own clock when no coordinator is left", async () => {
     const { data, options, cli } = await world()
     const first = await startCoordinator(options)
-    const made = JSON.parse((await cli('lease', 'create', '--ttl', `${4 * patience}s`, '--json')).stdout) as LeaseView & {
+    const made = JSON.parse((await cli('warmup', '--ttl', `${4 * patience}s`, '--json')).stdout) as LeaseView & {
       leaseToken: string
     }
     expect((await request(first, made.leaseToken, 'POST', `/v1/leases/${made.id}/heartbeat`, {})).status).toBe(200)

@@ -33,9 +33,9 @@ const create = (name: string, provider: string): Promise<void> => {
   const id = `lh_${hex(6)}`
   return perform('create', id, 'warmup', '--id', id, '--slug', `${name}-${id.slice(3)}`, '--provider', provider)
 }
-const touch = (id: string) => perform('touch', id, 'touch', id)
+const touch = (id: string) => perform('touch', id, 'heartbeat', id)
 const reclaim = (id: string) => perform('reclaim', id, 'run', '--id', id, '--reclaim', '--', 'true')
-const abandon = (id: string) => perform('abandon', id, 'heartbeat', id, '--idle-timeout', '1s')
+const abandon = (id: string) => perform('abandon', id, 'heartbeat', id, '--idle', '1s')
 /** On one of the first few that fit, so that workers meet. */
 const onOne = async (fits: RegExp, work: (id: string) => Promise<void>): Promise<void> => {
   const fitting = openClaims(data)

@@ -49,12 +49,12 @@ it.skipIf(process.platform !== 'linux')(
     ).toEqual(held.toSorted())
     expect(operator.standing()).toEqual(expect.arrayContaining(operator.claims().map(({ cloudID }) => cloudID)))
     for (const lease of held) {
-      if (!asked(['abandon'], lease)) await operator.json('touch', lease)
+      if (!asked(['abandon'], lease)) await operator.json('heartbeat', lease)
       await operator.json('stop', lease, '--reclaim')
     }
     await expect.poll(operator.standing).toEqual([])
     expect([operator.claims(), await operator.cleanup()]).toEqual([[], []])
-    await operator.json('audit', 'verify')
+    await operator.json('admin', 'audit', 'verify')
     process.stdout.write(`${[...done].map(([kind, all]) => `${all.length} ${kind}`).join(', ')}; cleanup removed ${acted.length}\n`)
   },
   (seconds + 120 * patience) * 1000,

@@ -32,7 +32,7 @@ withDocker('direct leases on Docker', () => {
     expect(await cleanup()).toMatchObject([{ leaseID, reason: 'not_expired', guard: { kind: 'armed' } }])
 
     const [container = ''] = (await boxes.parts(`lease=${leaseID}`)).containers
-    await operator.json('heartbeat', 'work', '--idle-timeout', '1s')
+    await operator.json('heartbeat', 'work', '--idle', '1s')
     await until(async () => !(await boxes.exists(container)), 'the guard stops the container')
     expect(await cleanup()).toMatchObject([{ leaseID, reason: 'expired', guard: { kind: 'ended' }, outcome: 'gone' }])
     expect([await boxes.parts(`lease=${leaseID}`), operator.claims()]).toEqual([nothing, []])
@@ -61,7 +61,7 @@ withDocker('direct leases on Docker', () => {
     for (const folder of ['direct', 'claims']) rmSync(join(operator.data, folder), { recursive: true })
     await addBackend()
     expect(await operator.cleanup()).toContainEqual(expect.objectContaining({ leaseID, action: 'report', reason: 'unclaimed' }))
-    await operator.json('claims', 'adopt', leaseID, '--provider', 'docker', '--yes')
+    await operator.json('admin', 'claims', 'adopt', leaseID, '--provider', 'docker', '--yes')
     await operator.json('stop', 'lost')
     expect([await boxes.parts(`lease=${leaseID}`), operator.claims()]).toEqual([nothing, []])
   })

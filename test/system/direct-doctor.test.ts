@@ -21,7 +21,7 @@ describe.skipIf(process.platform !== 'linux')('doctor without a coordinator', ()
     return { status, checks, troubles }
   }
   const machine = (slug: string) => operator.warmup(slug, '--provider', 'simulated')
-  const deny = (operation: string) => operator.json('simulate', 'fault', 'add', '--op', operation, '--effect', 'denied')
+  const deny = (operation: string) => operator.json('admin', 'simulate', 'fault', 'add', '--op', operation, '--effect', 'denied')
 
   it('names claims without a box, boxes without a claim and overdue boxes, and changes none', async () => {
     const [gone, unclaimed, overdue] = [await machine('gone'), await machine('unclaimed'), await machine('overdue')]

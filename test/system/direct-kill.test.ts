@@ -45,7 +45,7 @@ describe.skipIf(process.platform !== 'linux')('a direct command that is killed',
 
   it('leaves a box that its guard stops, and that cleanup then removes', async () => {
     await operator.warmup('idle', '--idle', '1h')
-    await operator.json('heartbeat', 'idle', '--idle-timeout', '1s')
+    await operator.json('heartbeat', 'idle', '--idle', '1s')
     await until(() => operator.standing().length === 1, 'only the folder is left')
     expect(await operator.cleanup()).toMatchObject([{ reason: 'expired', guard: { kind: 'ended' }, outcome: 'gone' }])
     expect([operator.standing(), operator.claims()]).toEqual([[], []])

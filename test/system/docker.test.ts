@@ -63,7 +63,8 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
     expect(ran, ran.stderr).toMatchObject({ status: 0 })
     await installation()
   }
-  const installation = async (): Promise<string> => (known = (await json<{ installationID: string }>('installation')).installationID)
+  const installation = async (): Promise<string> =>
+    (known = (await json<{ installationID: string }>('admin', 'installation')).installationID)
   const ours = async (): Promise<Parts> => hand.parts(`leasehold.installation=${await installation()}`)
 
   it('run passes output and status through, and nothing of the box is left', { timeout: 240_000 }, async () => {
@@ -85,7 +86,7 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
     })
     expect(await cli('run', '--provider', 'docker', '--', 'no-such-command')).toMatchObject({ status: 127 })
     await until(async () => JSON.stringify(await ours()) === JSON.stringify(none), 'nothing is left', 20_000)
-    const leases = await json<LeaseView[]>('lease', 'list')
+    const leases = await json<LeaseView[]>('list')
     expect(leases.map((lease) => [lease.state, lease.cleanup.state])).toEqual([
       ['released', 'gone'],
       ['released', 'gone'],
@@ -97,7 +98,7 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
     await addBackend()
     const run = cli('run', '--provider', 'docker', '--', 'sh', '-c', 'while [ ! -e go ]; do sleep 0.1; done; echo onwards; exit 3')
     const lease = await until(
-      async () => (await json<LeaseView[]>('lease', 'list')).find((one) => one.state === 'active'),
+      async () => (await json<LeaseView[]>('list')).find((one) => one.state === 'active'),
       'the lease is active',
       30_000,
     )
@@ -111,12 +112,12 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
     const second = await startCoordinator(options)
     await hand.sh(container, 'touch /work/go')
     expect(await run).toMatchObject({ status: 3, stdout: 'onwards\n' })
-    const short = await json<LeaseView>('lease', 'create', '--provider', 'docker', '--ttl', `${4 * patience}s`)
+    const short = await json<LeaseView>('warmup', '--provider', 'docker', '--ttl', `${4 * patience}s`)
     const [box = ''] = (await hand.parts(`leasehold.ref=${short.ref}`)).containers
     await second.kill()
     await until(async () => !(await hand.exists(box)), 'the box ends itself', 30_000)
     await startCoordinator(options)
-    await until(async () => (await json<LeaseView>('lease', 'get', short.id)).cleanup.state === 'gone', 'the lease is settled', 60_000)
+    await until(async () => (await json<LeaseView>('status', short.id)).cleanup.state === 'gone', 'the lease is settled', 60_000)
     expect(await ours()).toEqual(none)
   })
 
@@ -174,7 +175,7 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
       options.env = { LEASEHOLD_ORPHAN_CLEANUP_MODE: 'delete', LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '1' }
       const first = await startCoordinator(options)
       await addBackend()
-      const lease = () => json<LeaseView>('warmup', '--backend', 'engine', '--ttl', '24h', '--idle-timeout', '24h')
+      const lease = () => json<LeaseView>('warmup', '--backend', 'engine', '--ttl', '24h', '--idle', '24h')
       const [held, unheld] = [await lease(), await lease()]
       const [box = ''] = (await hand.parts(`leasehold.ref=${held.ref}`)).containers
       const own = await installation()
@@ -226,7 +227,7 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
       await expect
         .poll(() => json('receipt', unheld.ref))
         .toMatchObject({ whole: true, removals: [{ cause: 'orphan.owner-gone', state: 'gone' }] })
-      const findings = await json<FindingView[]>('orphans')
+      const findings = await json<FindingView[]>('findings')
       expect(findings.filter((one) => one.code === 'contradiction').map((one) => one.target.id)).toContain(
         `docker/engine/container:${copy.slice(0, 12)}`,
       )

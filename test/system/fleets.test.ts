@@ -50,7 +50,7 @@ describe.skipIf(!namespacesPossible)('a fleet of boxes on this machine', () => {
       expect(processesWith('LEASEHOLD_REF', ref).length).toBeGreaterThan(0)
       expect(boxFolders(data)).toEqual([box])
     }
-    const leases = JSON.parse((await cli('lease', 'list', '--json')).stdout) as LeaseView[]
+    const leases = JSON.parse((await cli('list', '--json')).stdout) as LeaseView[]
     expect(leases.map((lease) => [lease.state, lease.cleanup.state, lease.cloudID])).toEqual([
       ['released', 'returned', box],
       ['released', 'returned', box],

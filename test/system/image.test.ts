@@ -157,7 +157,7 @@ toolSuite('on a real Docker Engine', () => {
       await until(async () => (await running('web_web')) !== '', 'the application runs', 90_000)
       const controller = await running('leasehold_controller')
       await healthy(controller)
-      expect(await docker('exec', controller, 'leasehold', 'prune', 'status')).toContain('edge')
+      expect(await docker('exec', controller, 'leasehold', 'swarm', 'status')).toContain('edge')
     })
   })
 })

@@ -48,7 +48,7 @@ onSwarm('applications on a real Swarm', () => {
   }
   const on = (coordinator: Coordinator) => {
     const run = (...args: string[]): Promise<Ran> =>
-      leasehold(['prune', ...args], { env: { LEASEHOLD_DATA: coordinator.data, LEASEHOLD_URL: coordinator.url }, cwd: root })
+      leasehold(['swarm', ...args], { env: { LEASEHOLD_DATA: coordinator.data, LEASEHOLD_URL: coordinator.url }, cwd: root })
     const json = async <T>(...args: string[]): Promise<T> => JSON.parse((await run(...args, '--json')).stdout) as T
     return { run, json }
   }
@@ -84,7 +84,7 @@ onSwarm('applications on a real Swarm', () => {
       expect((await first.run('status', '--check')).status).toBe(0)
       expect((await first.run('history', 'edge')).stdout).toMatch(/web +1 +committed, \w+ +cd\/default\/edge/)
 
-      const second = on(await start('second', ['prune', 'controller']))
+      const second = on(await start('second', ['swarm', 'controller']))
       const rival = async (): Promise<PruneStatusView['swarms'][number]['standing']> =>
         (await second.json<{ swarms: PruneStatusView['swarms'] }>('status')).swarms[0]?.standing ?? null
       await until(async () => (await rival())?.mode === 'report', 'the second knows where it stands', 60_000)
@@ -103,7 +103,7 @@ onSwarm('applications on a real Swarm', () => {
   )
 
   it('an applications-only process refuses a lease at once, and says where to request it', { timeout: 100_000 }, async () => {
-    const alone = await start('alone', ['prune', 'controller'])
+    const alone = await start('alone', ['swarm', 'controller'])
     const env = { LEASEHOLD_DATA: alone.data, LEASEHOLD_URL: alone.url }
     const { status, stderr } = await leasehold(['warmup'], { env, cwd: root })
     expect({ status, stderr }).toEqual({

@@ -26,7 +26,7 @@ const startOn = async (data: string): Promise<{ coordinator: Coordinator; cli: (
   return { coordinator: await startCoordinator({ data, port }), cli: (...args) => leasehold(args, { env, cwd: data }) }
 }
 const view = async (cli: (...args: string[]) => ReturnType<typeof leasehold>): Promise<InstallationView> =>
-  JSON.parse((await cli('installation', '--json')).stdout) as InstallationView
+  JSON.parse((await cli('admin', 'installation', '--json')).stdout) as InstallationView
 
 it(
   'a clone beside the original deletes none of its boxes, neither while undecided nor as a fork, which then works independently',
@@ -59,7 +59,7 @@ it(
     expect(lives()).toBe(true)
 
     const before = await view(second.cli)
-    const forked = await second.cli('installation', 'fork', '--reason', 'for trying')
+    const forked = await second.cli('admin', 'installation', 'fork', '--reason', 'for trying')
     expect(forked).toMatchObject({ status: 0, stdout: expect.stringContaining('empty installation') as string })
     await until(
       async () => {

@@ -64,14 +64,14 @@ describe.skipIf(process.platform !== 'linux')('a sweep of this machine in delete
         )
 
       const first = await startCoordinator(options)
-      const held = await cli<LeaseView>('warmup', '--ttl', '24h', '--idle-timeout', '24h')
-      const unheld = await cli<LeaseView>('warmup', '--ttl', '24h', '--idle-timeout', '24h')
+      const held = await cli<LeaseView>('warmup', '--ttl', '24h', '--idle', '24h')
+      const unheld = await cli<LeaseView>('warmup', '--ttl', '24h', '--idle', '24h')
       const carriers = processesWith('LEASEHOLD_REF', held.ref)
       // Excludes children: the box's timer starts a new `sleep` every minute.
       const box = carriers.filter((pid) => !carriers.includes(processStat(pid)?.parent ?? pid))
       expect(box.length).toBeGreaterThan(0)
       expect(processesWith('LEASEHOLD_REF', unheld.ref).length).toBeGreaterThan(0)
-      const installation = (await cli<{ installationID: string }>('installation')).installationID
+      const installation = (await cli<{ installationID: string }>('admin', 'installation')).installationID
       const plain = await stranger({ PATH: '/usr/bin' })
       const unknown = await stranger({ LEASEHOLD_REF: 'r00000000abc', LEASEHOLD_INSTALLATION: installation })
       const others = await stranger({ LEASEHOLD_REF: held.ref, LEASEHOLD_INSTALLATION: 'zzzzzzzz' })
@@ -111,11 +111,11 @@ describe.skipIf(process.platform !== 'linux')('a sweep of this machine in delete
 
       for (const pid of [plain, unknown, others, copy]) expect(processStat(pid)?.alive, String(pid)).toBe(true)
       expect(processesWith('LEASEHOLD_REF', held.ref)).toEqual(expect.arrayContaining(box))
-      expect((await cli<LeaseView>('lease', 'get', held.id)).state).toBe('active')
+      expect((await cli<LeaseView>('status', held.id)).state).toBe('active')
       await expect
         .poll(() => cli('receipt', unheld.ref))
         .toMatchObject({ whole: true, removals: [{ cause: 'orphan.owner-gone', state: 'gone' }] })
-      const findings = await cli<FindingView[]>('orphans')
+      const findings = await cli<FindingView[]>('findings')
       expect(findings.filter((one) => one.code === 'contradiction').map((one) => one.target.id)).toContain(`process/local/pid:${copy}`)
 
       await cli('stop', held.id)

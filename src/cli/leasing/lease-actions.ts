@@ -1,4 +1,4 @@
-/** What `lease …` and the short commands do alike. */
+/** The actions of `warmup`, `list`, `heartbeat` and `status ID`. */
 import type { Command } from 'commander'
 import { ensureServicesOf } from '../../box/services.ts'
 import { beat } from '../../client/heartbeat.ts'
@@ -18,20 +18,19 @@ import { acquireWithProgress } from './create-lease.ts'
 import { usageError } from '../support/errors.ts'
 import { patiently } from '../support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
-import { describeLease, isHistory, isLeftToOther, leaseColumns, reuseColumn } from '../output/lease-text.ts'
+import { describeLease, isHistory, isLeftToOther, leaseColumns, reuseColumn, summarizeLease } from '../output/lease-text.ts'
 import { checkAccess, requireLivePoolBox } from '../../box/lease/get.ts'
-import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
+import { wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
 import { describeWorkTrees } from './work-trees.ts'
 import { leasesWithBoxes } from './remaining-boxes.ts'
 import { idleSeconds, leaseRequest, withLeaseOptions } from './request.ts'
 
-/** `lease create`, `warmup`: prints the lease, and the token that can renew and release it. */
+/** `warmup`: prints the lease, and the token that can renew and release it. */
 export const defineCreate = (
   command: Command,
   cli: Cli,
-  describe = describeLease,
-  withDefaults = (flags: Flags): Promise<Pick<Defaulted, 'flags' | 'approve'>> => Promise.resolve({ flags }),
+  withDefaults: (flags: Flags) => Promise<Pick<Defaulted, 'flags' | 'approve'>>,
 ): void => {
   command
     .option('--id <lease id>', 'client-chosen ID (lh_ and 12 hex digits); repeating the command returns the same lease')
@@ -57,7 +56,7 @@ export const defineCreate = (
       const { lease, leaseToken } = handle
       if (request.services && (handle.origin === 'reused' || fixedID !== null)) await ensureServicesOf(handle.holder, lease, options.signal)
       cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () =>
-        describe(cli, lease, { isEndless: isEndless(session, lease) }),
+        summarizeLease(cli, lease, { isEndless: isEndless(session, lease) }),
       )
       // Nothing runs in a simulated machine.
       const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${lease.slug} -- COMMAND", `
@@ -71,7 +70,7 @@ export const defineCreate = (
   })
 }
 
-/** `list`, `lease list`, `admin leases`. */
+/** `list`, `admin leases`. */
 export const defineList = (command: Command, cli: Cli): void => {
   command
     .option('--state <state>', `filter by state: ${leaseStates.join(', ')}`)
@@ -141,13 +140,11 @@ export const defineList = (command: Command, cli: Cli): void => {
   })
 }
 
-/** `heartbeat`, `touch`, `lease heartbeat`. */
 export const defineHeartbeat = (command: Command, cli: Cli): void => {
   command
     .argument('<id|slug>')
     .option('--idle <duration>', 'set a new idle timeout', wholeSeconds)
     .option('--provider <provider>', 'fail unless the lease uses this provider')
-  alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds)
   withJson(withConnection(command))
   act(command, async (flags, identifier = '') => {
     const session = await cli.session(flags)
@@ -180,7 +177,7 @@ export const identifierOf = (argument: string | undefined, option: unknown): str
   return identifier
 }
 
-/** `lease get`, `status ID`. */
+/** `status ID`. */
 export const showLease = async (cli: Cli, flags: Parameters<Cli['session']>[0], identifier: string): Promise<void> => {
   const session = await cli.session(flags)
   const keeper = keepClaims(cli, session)

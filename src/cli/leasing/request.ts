@@ -1,4 +1,4 @@
-/** The options that describe a new lease, shared by `run`, `warmup` and `lease create`. */
+/** The options that describe a new lease, shared by `run` and `warmup`. */
 import type { Command } from 'commander'
 import { gigabytes } from '../../leasing/settings/values.ts'
 import type { TreeRequest } from '../../leasing/work-tree.ts'
@@ -6,7 +6,7 @@ import { normaliseMachine, type MachineSpec } from '../../model/provision/machin
 import type { Settings } from '../../model/settings/config.ts'
 import type { Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
-import { alsoKnownAs, keyValue, wholeSeconds } from '../support/options.ts'
+import { keyValue, wholeSeconds } from '../support/options.ts'
 
 export const withLeaseOptions = (command: Command): Command => {
   command
@@ -23,7 +23,7 @@ export const withLeaseOptions = (command: Command): Command => {
     .option('--fleet <fleet>', 'take a ready box from this fleet, or create one if none is ready')
     .option('--project <project>', 'project that owns the lease')
     .option('--label <key=value>', 'label; repeatable', keyValue)
-  return withMachineOptions(alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds))
+  return withMachineOptions(command)
     .option('--workdir <path>', "docker: working folder, which starts with the image's files there")
     .option('--user <name|uid[:gid]>', 'docker: run commands as this user, who owns the working folder and a home')
 }
@@ -45,7 +45,7 @@ export const machineRequest = (flags: Flags): { machine?: MachineSpec } => {
   return Object.keys(machine).length === 0 ? {} : { machine }
 }
 
-export const idleSeconds = (flags: Flags): number | undefined => (flags['idle'] ?? flags['idleTimeout']) as number | undefined
+export const idleSeconds = (flags: Flags): number | undefined => flags['idle'] as number | undefined
 
 const given = (flags: Flags, name: string): Record<string, unknown> =>
   flags[name] === undefined || flags[name] === false ? {} : { [name]: flags[name] }

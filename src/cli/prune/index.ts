@@ -20,7 +20,6 @@ export const define = (command: Command, cli: Cli): void => {
   defineHistory(command.command('history'), cli)
   defineExplain(command.command('explain'), cli)
   defineLetPass(command.command('override'), cli)
-  defineLetPass(command.command('let-pass', { hidden: true }), cli)
   defineController(command.command('controller'), cli)
   defineAdopt(command.command('adopt'), cli)
   defineClaim(command.command('claim'), cli)

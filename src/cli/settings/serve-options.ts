@@ -12,6 +12,6 @@ export interface ServeOptions {
   rates: ReadonlyMap<string, Setting<number | null>>
   /** The applications to sync. Null: no app set is configured. */
   prune: PruneSettings | null
-  /** Leases and applications, or (`prune controller`) applications alone. */
+  /** Leases and applications, or (`swarm controller`) applications alone. */
   work: 'all' | 'applications'
 }

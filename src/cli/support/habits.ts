@@ -9,6 +9,7 @@ const commands: readonly (readonly [typed: string[], advice: string])[] = [
   [['attach', 'shell', 'connect'], 'to open a shell, use "leasehold ssh LEASE"'],
   [['port-forward', 'port', 'ports'], 'to forward a port, use "leasehold tunnel"'],
   [['copy', 'scp'], 'to copy files, use "leasehold cp"'],
+  [['unfreeze'], 'to resume deletions, use "leasehold freeze --lift"'],
   [['auth', 'context'], 'use "leasehold login URL" or "leasehold whoami"'],
   [['apply', 'deploy', 'stack', 'diff'], 'for Swarm applications, see "leasehold swarm --help"'],
 ]

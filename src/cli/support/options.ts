@@ -67,7 +67,3 @@ export const withDelete = (command: Command): Command => {
 /** Text behind the options of a help page. */
 export const examples = (command: Command, ...lines: string[]): Command =>
   command.addHelpText('after', `\nExamples:\n${lines.map((line) => `  $ leasehold ${line}`).join('\n')}`)
-
-/** Two spellings of one option; the second is not shown. */
-export const alsoKnownAs = (command: Command, flags: string, read: (text: string) => unknown): Command =>
-  command.addOption(new Option(flags).argParser(read).hideHelp())

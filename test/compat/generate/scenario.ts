@@ -54,7 +54,7 @@ const idOf = async ({ get }: Coordinator, list: string, name?: string) =>
 export const populate = async (coordinator: Coordinator, data: string): Promise<void> => {
   const run = async <T>(line: string): Promise<T> => {
     await coordinator.idle()
-    if (line.startsWith('simulate')) setCloudClock(data, await coordinator.store.now())
+    if (line.startsWith('admin simulate')) setCloudClock(data, await coordinator.store.now())
     return jsonOf<T>(coordinator.cli(`${line} --json`))
   }
   const wait = async (times: number, ms: number): Promise<void> => {
@@ -65,10 +65,10 @@ export const populate = async (coordinator: Coordinator, data: string): Promise<
   await run('backend remove local')
   await run('backend add sim --provider simulated --set group=machine --set locations=["sim-a"] --default')
   const frozen = await run<{ scope: string }>('backend add frozen --provider simulated --set locations=["sim-a"] --set path=frozen.db')
-  await run('project create team')
-  await run('token create reader --role user --project team')
-  await run('token create revoked --role admin')
-  await run(`token revoke ${await idOf(coordinator, 'tokens', 'revoked')}`)
+  await run('admin project create team')
+  await run('admin token create reader --role user --project team')
+  await run('admin token create revoked --role admin')
+  await run(`admin token revoke ${await idOf(coordinator, 'tokens', 'revoked')}`)
   await coordinator.notify()
 
   await run('backend add cloud --provider hetzner --set batchMilliseconds=0 --set currency=EUR --set prices={"default":0.25}')
@@ -76,12 +76,12 @@ export const populate = async (coordinator: Coordinator, data: string): Promise<
     coordinator.send({ method: 'POST', url: '/v1/leases', headers: { prefer: 'respond-async' }, body: JSON.stringify(body) })
   await create({ slug: 'cloud', backend: 'cloud', ttlSeconds: 43_200, idleTimeoutSeconds: 21_600, sshPublicKey })
   await wait(4, 5000)
-  await until(async () => (await run<{ price?: object }>('lease get cloud')).price, 'the lease has a price')
+  await until(async () => (await run<{ price?: object }>('status cloud')).price, 'the lease has a price')
   await coordinator.notify()
 
   // Each create reports an error, and its rollback is denied until the retries are exhausted.
   await run('backend add stuck --provider simulated --set group=machine --set locations=["sim-a"] --set path=stuck.db')
-  const fault = (words: string) => run(`simulate fault ${words} --path ${data}/stuck.db`)
+  const fault = (words: string) => run(`admin simulate fault ${words} --path ${data}/stuck.db`)
   await fault('add --op create --effect error-after')
   await fault('add --op delete --effect denied')
   for (const slug of ['closed', 'gave-up']) await create({ slug, backend: 'stuck' })
@@ -92,32 +92,32 @@ export const populate = async (coordinator: Coordinator, data: string): Promise<
   await warmup('verifying', '--ttl 12h --idle 6h --backend slow')
 
   await warmup('active', '--ttl 12h --idle 6h --label team=web')
-  await run('installation rotate-key --reason example')
+  await run('admin installation rotate-key --reason example')
   await warmup('expired', '--ttl 1m')
   for (const slug of ['released', 'retained', 'held', 'deleting']) await warmup(slug)
   await warmup('frozen', '--ttl 12h --idle 6h --backend frozen')
   await run('fleet create pool --size 1 --backend sim')
-  await run('lease release released --delete')
-  await run('lease release retained --no-delete')
+  await run('stop released --no-wait')
+  await run('stop retained --retain')
   await run('hold add held --reason example')
-  await run('lease release held --delete')
+  await run('stop held --no-wait')
   await run(`freeze --scope ${frozen.scope} --reason example`)
-  await run('lease release frozen --delete')
-  await run('simulate copy i-00000001')
+  await run('stop frozen --no-wait')
+  await run('admin simulate copy i-00000001')
   // The create reports an error and its machine stays unlisted until the lease has failed, which leaves an orphan.
-  await run('simulate fault add --op create --effect error-after --count 1')
-  await run('simulate fault add --op list --effect lag --for 1h')
+  await run('admin simulate fault add --op create --effect error-after --count 1')
+  await run('admin simulate fault add --op list --effect lag --for 1h')
   await create({ slug: 'failed' })
   await wait(6, 30_000)
-  await run('simulate fault clear')
+  await run('admin simulate fault clear')
   await run('sweep --backend sim')
   await deploy(coordinator)
   await run('sweep --backend sim')
   await run('sweep --backend sim --plan')
   await run('heartbeat active')
-  await run('simulate fault add --op delete --effect error-before --count 1')
-  await run('lease release deleting --delete')
-  await run('lease release verifying --delete')
+  await run('admin simulate fault add --op delete --effect error-before --count 1')
+  await run('stop deleting --no-wait')
+  await run('stop verifying --no-wait')
   await coordinator.idle()
 }
 
@@ -159,24 +159,24 @@ export const commands = async (coordinator: Coordinator): Promise<string[]> => {
     warmup --id lh_0123456789ab --slug fixed --backend sim
     warmup --slug pooled --fleet pool
     warmup --backend missing
-    lease get fixed
-    lease release active --no-delete
+    status fixed
+    stop active --retain
     stop fresh --no-wait
     admin leases --all
     admin lease-audit
     admin release ${await idOf(coordinator, 'leases?state=active')} --delete
-    instances --limit 5
+    admin instances --limit 5
     events --after 3 --limit 5
     findings
-    orphans --all
+    findings --state all
     explain held
     receipt released
-    removals
-    removal show ${removal}
-    sweeps
-    sweeps ${sweep}
+    admin removals
+    admin removals show ${removal}
+    sweep list
+    sweep show ${sweep}
     plans ${plan}
-    approve ${plan} --reason example
+    plans approve ${plan} --reason example
     sweep --backend sim --dry-run
     sweep --backend sim
     sweep --backend sim --plan
@@ -186,10 +186,10 @@ export const commands = async (coordinator: Coordinator): Promise<string[]> => {
     hold remove ${hold}
     freeze --reason example
     freeze --list
-    unfreeze
-    project create other
-    project list
-    project delete other
+    freeze --lift
+    admin project create other
+    admin project list
+    admin project delete other
     backend add more --provider simulated --project team
     backend list --project team
     backend remove more --project team
@@ -197,17 +197,17 @@ export const commands = async (coordinator: Coordinator): Promise<string[]> => {
     fleet scale second 1
     fleet list
     fleet delete second
-    token create ci --role user --project team --expires 1h
-    token list
-    installation
-    installation rotate-key --reason example
-    audit list --limit 5
-    audit verify
-    prune status
-    prune list
-    prune history web
-    prune volumes
-    token revoke ${token}`
+    admin token create ci --role user --project team --expires 1h
+    admin token list
+    admin installation
+    admin installation rotate-key --reason example
+    admin audit list --limit 5
+    admin audit verify
+    swarm status
+    swarm list
+    swarm history web
+    swarm volumes
+    admin token revoke ${token}`
     .trim()
     .split(/\n\s*/)
     .map((line) => `${line} --json`)

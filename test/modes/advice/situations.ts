@@ -228,7 +228,7 @@ const simulated = [
   ['a retained box of a fleet', [...fleet, `${warm} --fleet pool`, retain, 'explain default/pool --verbose'], { coordinator: 'stop' }],
   [
     'explain: a returned box',
-    [...fleet, `${warm} --fleet pool`, 'lease release one', shows(explain, 'returned to'), explain],
+    [...fleet, `${warm} --fleet pool`, `admin release ${id}`, shows(explain, 'returned to'), explain],
     { coordinator: 'explain explain' },
   ],
 ]

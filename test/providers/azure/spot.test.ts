@@ -137,7 +137,7 @@ describe('in direct mode', () => {
   )('deletes the spare addresses in the next command that Azure allows, if the subscription %s', async (subscription, most, refused) => {
     const { w, cli } = await open(subscription)
     w.fake.quotas.publicIPAddresses = most
-    expect(await cli('warmup --backend azure --slug box --idle-timeout 1h')).toMatchObject({ status: 0 })
+    expect(await cli('warmup --backend azure --slug box --idle 1h')).toMatchObject({ status: 0 })
     expect(launches(w)).toEqual([...refused, 'Regular'])
     expect(await cli('heartbeat box')).toMatchObject({ status: 0 })
     expect(addresses(w)).toHaveLength(refused.length + 1)

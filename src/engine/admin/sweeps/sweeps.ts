@@ -17,7 +17,7 @@ import { reportOfRow, reportView, orphanView, pendingView, sweepRowView } from '
 
 const pollMs = 500
 const dryRunsAtOnce = 4
-/** The most orphans shown with a sweep; `leasehold orphans` lists all. */
+/** The most orphans shown with a sweep; `leasehold findings` lists all. */
 const mostOrphans = 200
 
 export interface SweepInput {
