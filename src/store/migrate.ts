@@ -4,6 +4,7 @@ import type { Schema } from './schema/index.ts'
 import type { DialectName } from './store.ts'
 import { migrations as all } from './migrations/index.ts'
 import type { Migration } from './migrations/migration.ts'
+import { refuseOlderReplicas } from './older-replicas.ts'
 
 export class DatabaseTooNewError extends Error {
   readonly code = 'database_too_new'
@@ -23,9 +24,9 @@ const read = async (db: Kysely<Schema>): Promise<SchemaRow> => {
 }
 
 /**
- * Runs the missing migrations in order, in the caller's transaction. A database with a newer schema is refused only if it has a `contract`
- * migration that this version does not know.
- * @throws DatabaseTooNewError
+ * Runs the missing migrations in order, in the caller's transaction. A database with a newer schema is refused only if a migration has
+ * raised its minimum version above this one.
+ * @throws DatabaseTooNewError, OlderReplicaError
  */
 export const migrateWithin = async (
   db: Kysely<Schema>,
@@ -40,9 +41,10 @@ export const migrateWithin = async (
     )
   let oldest = now.oldest_binary
   for (const migration of migrations.filter((m) => m.number > now.version)) {
+    if (migration.oldest) await refuseOlderReplicas(db, dialect, migration.oldest.version)
     const own = dialect === 'postgresql' ? (migration.postgresql ?? []) : []
     for (const statement of [...migration.statements, ...own]) await sql.raw(statement).execute(db)
-    if (migration.mark === 'contract') oldest = migration.number
+    oldest = migration.oldest?.schema ?? oldest
     await sql`insert into schema_version (id, version, oldest_binary) values (1, ${migration.number}, ${oldest})
       on conflict (id) do update set version = excluded.version, oldest_binary = excluded.oldest_binary`.execute(db)
   }

@@ -15,10 +15,11 @@ import { program } from './processes/run.ts'
 const openWith = (target: string, list: readonly Migration[]): Promise<Store> =>
   target.startsWith('postgres') ? openPostgresStore(target, { migrations: list, connections: 2 }) : openSqliteStore(target, list)
 const newest = migrations.at(-1)?.number ?? 0
-const beyond = (number: number, mark: Migration['mark']): Migration => ({
+const next = { version: '99.0.0', schema: newest + 1 }
+const beyond = (number: number, oldest?: Migration['oldest']): Migration => ({
   number: newest + number,
   name: `beyond-${number}`,
-  mark,
+  oldest,
   statements: [`create table beyond_${number} (id integer primary key)`],
 })
 const schemaOf = async (store: Store): Promise<{ version: number; oldest_binary: number }> => {
@@ -38,8 +39,8 @@ eachStore(
       return db
     }
 
-    it('is refused by a binary that is older than its contract mark, unchanged and with what to do', async () => {
-      const db = await made(beyond(1, 'contract'), beyond(2, 'expand'))
+    it('is refused by a binary that is older than its minimum version, unchanged and with what to do', async () => {
+      const db = await made(beyond(1, next), beyond(2))
       const refusal = await db.open().then(
         () => null,
         (error: unknown) => error,
@@ -48,31 +49,31 @@ eachStore(
       expect((refusal as DatabaseTooNewError).message).toMatch(
         new RegExp(`schema ${newest + 2} .* schema ${newest + 1}; .* ${newest}: upgrade`),
       )
-      // A binary that knows the contract migration, but no later one, still opens it.
-      const store = await openWith(db.target, [...migrations, beyond(1, 'contract')])
+      // A binary that knows that schema, but no later one, still opens it.
+      const store = await openWith(db.target, [...migrations, beyond(1, next)])
       expect(await schemaOf(store)).toEqual({ version: newest + 2, oldest_binary: newest + 1 })
       await store.close()
     })
 
     it('is accepted by an older binary if it was only expanded, and keeps its version', async () => {
-      const db = await made(beyond(1, 'expand'), beyond(2, 'expand'))
+      const db = await made(beyond(1), beyond(2))
       const store = await db.open()
       expect(await schemaOf(store)).toMatchObject({ version: newest + 2 })
       await store.write(async (tx) => {
         await tx.db.insertInto('projects').values({ name: 'a', created_at: tx.now, deleted_at: null }).execute()
       })
       // The newer one comes back and runs nothing twice.
-      const newer = await openWith(db.target, [...migrations, beyond(1, 'expand'), beyond(2, 'expand')])
+      const newer = await openWith(db.target, [...migrations, beyond(1), beyond(2)])
       expect(await schemaOf(newer)).toMatchObject({ version: newest + 2 })
       await newer.close()
     })
 
     it('stays as it was when a migration fails half way', async () => {
       const db = await database()
-      const broken: Migration = { ...beyond(2, 'contract'), statements: ['create table half_way (id integer)', 'this is no SQL'] }
-      await expect(openWith(db.target, [...migrations, beyond(1, 'contract'), broken])).rejects.toThrow(/syntax error/)
+      const broken: Migration = { ...beyond(2, next), statements: ['create table half_way (id integer)', 'this is no SQL'] }
+      await expect(openWith(db.target, [...migrations, beyond(1, next), broken])).rejects.toThrow(/syntax error/)
       const store = await db.open()
-      expect(await schemaOf(store)).toEqual({ version: newest, oldest_binary: 0 })
+      expect(await schemaOf(store)).toEqual({ version: newest, oldest_binary: 46 })
       await expect(store.read(({ db: kysely }) => sql`select * from half_way`.execute(kysely))).rejects.toThrow(/half_way/)
     })
   },

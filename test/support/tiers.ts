@@ -45,7 +45,7 @@ const releaseOnly = [
   'test/house/{run,team,tour}.test.ts',
   'test/modes/{advice,day,extension,week}.test.ts',
   'test/prune/chart/real-swarm.test.ts',
-  'test/compat/boxes.test.ts',
+  'test/compat/{boxes,minimum-version}.test.ts',
   'test/system/restore-guide.test.ts',
   'test/system/services-kill.test.ts',
   'test/providers/docker/{engines,pull}.test.ts',

@@ -5,7 +5,6 @@ const due = 'due_at bigint, lock_fence bigint not null default 0, lock_owner tex
 export const first: Migration = {
   number: 1,
   name: 'first',
-  mark: 'expand',
   statements: [
     'create table installation (id integer primary key, installation_id text not null, secret text not null, created_at bigint not null)',
     'create table clock (id integer primary key, newest bigint not null, offset_ms bigint not null default 0, frozen_ms bigint)',

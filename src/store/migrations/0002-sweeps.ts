@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const sweeps: Migration = {
   number: 2,
   name: 'sweeps',
-  mark: 'expand',
   statements: [
     'alter table cleanups add column id text',
     "update cleanups set id = project || '/' || backend",

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const coverage: Migration = {
   number: 3,
   name: 'coverage',
-  mark: 'expand',
   statements: [
     // One row per location and kind of a backend's account: its watermark, and how many resources had readable tags.
     `create table cells (

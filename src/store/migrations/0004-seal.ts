@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const seal: Migration = {
   number: 4,
   name: 'seal',
-  mark: 'expand',
   statements: [
     // One row with the chain's head, so that truncation of the log is detected.
     `create table chain (id text primary key, seq bigint not null, hash text not null, sealed_at bigint, lock_fence bigint not null default 0,

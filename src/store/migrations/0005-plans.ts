@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const plans: Migration = {
   number: 5,
   name: 'plans',
-  mark: 'expand',
   statements: [
     // All JSON. entries: the groups to delete, with their evidence; pending: targets neither started nor dropped; dropped: targets.
     `create table plans (id text primary key, project text not null, backend text not null, provider text not null, scope text not null,

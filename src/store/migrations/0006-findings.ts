@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const findings: Migration = {
   number: 6,
   name: 'findings',
-  mark: 'expand',
   statements: [
     'drop index findings_open',
     `create unique index findings_open on findings (code, target_type, target_id, (coalesce(project, '')),

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const installation: Migration = {
   number: 7,
   name: 'installation',
-  mark: 'expand',
   statements: [
     // Incremented at each start and adoption.
     'alter table installation add column epoch bigint not null default 0',

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const groups: Migration = {
   number: 8,
   name: 'groups',
-  mark: 'expand',
   statements: [
     // JSON list of identities: the members that the ordering sweep classified, before binding.
     'alter table removals add column planned text',

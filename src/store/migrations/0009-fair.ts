@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const fair: Migration = {
   number: 9,
   name: 'fair',
-  mark: 'expand',
   statements: [
     'create index instances_due_project on instances (project, due_at) where due_at is not null',
     'create index leases_due_project on leases (project, due_at) where due_at is not null',

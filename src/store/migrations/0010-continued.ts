@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const continued: Migration = {
   number: 10,
   name: 'continued',
-  mark: 'expand',
   statements: [
     // When it last resumed after a drop or exhausted retries; null: never. The daily limit and its evidence use this time.
     'alter table removals add column continued_at bigint',

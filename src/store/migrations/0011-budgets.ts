@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const budgets: Migration = {
   number: 11,
   name: 'budgets',
-  mark: 'expand',
   statements: [
     // class: create, read, delete, or all for the account as a whole. Calls are in thousandths, rates in thousandths a second.
     `create table budgets (provider text not null, scope text not null, class text not null, rate bigint, tokens bigint not null, at bigint not null,

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const retention: Migration = {
   number: 12,
   name: 'retention',
-  mark: 'expand',
   statements: [
     `create table compacted (ref text primary key, project text not null, instance_id text not null, lease_id text, slug text not null, owner text,
       provider text not null, backend text not null, lease_state text, created_at bigint not null, ended_at bigint not null, compacted_at bigint not null)`,

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const fleets: Migration = {
   number: 13,
   name: 'fleets',
-  mark: 'expand',
   statements: [
     `create table fleets (
       id text primary key, project text not null, name text not null, backend text not null, size bigint not null, ttl_seconds bigint not null,

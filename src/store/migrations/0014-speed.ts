@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const speed: Migration = {
   number: 14,
   name: 'speed',
-  mark: 'expand',
   statements: [
     // Every verified deletion looks for an earlier removal of the same attempt with exhausted retries, which is rare.
     "create index removals_gave_up on removals (attempt_id) where state = 'gave-up'",

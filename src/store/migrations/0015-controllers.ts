@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const controllers: Migration = {
   number: 15,
   name: 'controllers',
-  mark: 'expand',
   statements: [
     // This installation's keys, and the public keys of installations that it took over, whose signatures stay valid.
     `create table controller_keys (

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const applications: Migration = {
   number: 16,
   name: 'applications',
-  mark: 'expand',
   statements: [
     // One row per controller id: the active process, and its status of the app set and the Swarms.
     `create table app_sets (

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const prune: Migration = {
   number: 17,
   name: 'prune',
-  mark: 'expand',
   statements: [
     `create table prune_removals (
       id text primary key, controller_id text not null, cluster_id text not null, release_name text not null, application text not null,

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const volumes: Migration = {
   number: 18,
   name: 'volumes',
-  mark: 'expand',
   statements: [
     `create table volume_places (
       cluster_id text not null, uid text not null, node_id text not null, volume text not null, hostname text, seen_at bigint not null,

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const returned: Migration = {
   number: 19,
   name: 'returned',
-  mark: 'expand',
   statements: [
     `create table compacted_leases (lease_id text primary key, ref text not null, project text not null, instance_id text not null, slug text not null,
       owner text, provider text not null, backend text not null, lease_state text, created_at bigint not null, ended_at bigint not null,

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const owned: Migration = {
   number: 20,
   name: 'owned',
-  mark: 'expand',
   statements: [
     `create table owned_releases (
       controller_id text not null, cluster_id text not null, swarm_name text not null, releases text not null,

@@ -4,6 +4,5 @@ import type { Migration } from './migration.ts'
 export const settings: Migration = {
   number: 21,
   name: 'settings',
-  mark: 'expand',
   statements: ['alter table replicas add column settings text'],
 }

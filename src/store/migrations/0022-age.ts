@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const age: Migration = {
   number: 22,
   name: 'age',
-  mark: 'expand',
   statements: [
     // The project is not the first column, or SQLite would prefer this index for every query by project.
     'create index attempts_places on attempts (backend, project, location)',

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const review: Migration = {
   number: 23,
   name: 'review',
-  mark: 'expand',
   statements: [
     'alter table backends add column check_due_at bigint',
     'alter table instances add column not_found_since bigint',

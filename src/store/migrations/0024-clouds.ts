@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const clouds: Migration = {
   number: 24,
   name: 'clouds',
-  mark: 'expand',
   statements: [
     'alter table leases add column ssh_key text',
     'alter table fleets add column machine text',

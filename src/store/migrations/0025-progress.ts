@@ -4,6 +4,5 @@ import type { Migration } from './migration.ts'
 export const progress: Migration = {
   number: 25,
   name: 'progress',
-  mark: 'expand',
   statements: ['alter table leases add column progress text', "update leases set access_warning = null where state = 'provisioning'"],
 }

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const sessions: Migration = {
   number: 26,
   name: 'sessions',
-  mark: 'expand',
   statements: [
     `create table sessions (hash text primary key, kind text not null, token_id text not null references tokens (id), role text not null,
       expires_at bigint not null)`,

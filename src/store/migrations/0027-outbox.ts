@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const outbox: Migration = {
   number: 27,
   name: 'outbox',
-  mark: 'expand',
   statements: [
     `create table outbox (name text primary key, after_seq bigint not null, failures bigint not null, error text, delivered_at bigint,
       busy_until bigint not null, sender text)`,

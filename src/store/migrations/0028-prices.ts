@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const prices: Migration = {
   number: 28,
   name: 'prices',
-  mark: 'expand',
   statements: [
     'alter table attempts add column price_micros bigint',
     'alter table attempts add column price_currency text',

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const oidc: Migration = {
   number: 29,
   name: 'oidc',
-  mark: 'expand',
   statements: [
     'create table oidc_sessions (hash text primary key, issuer text not null, claims text not null, expires_at bigint not null)',
   ],

@@ -4,6 +4,5 @@ import type { Migration } from './migration.ts'
 export const removalShare: Migration = {
   number: 30,
   name: 'removal-share',
-  mark: 'expand',
   statements: ['alter table budgets add column removal_tokens bigint'],
 }

@@ -4,6 +4,5 @@ import type { Migration } from './migration.ts'
 export const setup: Migration = {
   number: 31,
   name: 'setup',
-  mark: 'expand',
   statements: ['alter table fleets add column setup text', 'alter table instances add column setup text'],
 }

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const limits: Migration = {
   number: 32,
   name: 'limits',
-  mark: 'expand',
   statements: [
     'alter table projects add column max_ttl_seconds bigint',
     'alter table projects add column allow_retain bigint not null default 1',

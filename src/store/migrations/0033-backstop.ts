@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const backstop: Migration = {
   number: 33,
   name: 'backstop',
-  mark: 'expand',
   statements: [
     'alter table attempts add column backstop text',
     'alter table attempts add column backstop_at bigint',

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const charges: Migration = {
   number: 34,
   name: 'charges',
-  mark: 'expand',
   statements: [
     'alter table attempts add column machine_ended_at bigint',
     "create index attempts_running on attempts (instance_id) where outcome = 'bound'",

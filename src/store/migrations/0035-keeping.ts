@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const keeping: Migration = {
   number: 35,
   name: 'keeping',
-  mark: 'expand',
   statements: [
     'alter table attempts add column requested text',
     'alter table attempts add column power text',

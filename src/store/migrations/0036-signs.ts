@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const signs: Migration = {
   number: 36,
   name: 'signs',
-  mark: 'expand',
   statements: [
     'alter table attempts add column kept_since bigint',
     'alter table attempts add column kept_ids text',

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const ownerNames: Migration = {
   number: 37,
   name: 'owner-names',
-  mark: 'expand',
   statements: [
     'create table owner_names (owner text primary key, name text not null, shown text not null)',
     'alter table leases add column owner_name text',

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const charts: Migration = {
   number: 38,
   name: 'charts',
-  mark: 'expand',
   statements: [
     `create table chart_digests (
       repository text not null, name text not null, version text not null, digest text not null,

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const reuse: Migration = {
   number: 39,
   name: 'reuse',
-  mark: 'expand',
   statements: [
     'alter table leases add column reuse text',
     'alter table leases add column reuse_key text',

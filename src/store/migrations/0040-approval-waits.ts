@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const approvalWaits: Migration = {
   number: 40,
   name: 'approval-waits',
-  mark: 'expand',
   statements: [
     'create table approval_waits (planner text not null, scope text not null, body text not null, primary key (planner, scope))',
   ],

@@ -4,6 +4,5 @@ import type { Migration } from './migration.ts'
 export const madeFrom: Migration = {
   number: 41,
   name: 'made-from',
-  mark: 'expand',
   statements: ['alter table leases add column made_from text'],
 }

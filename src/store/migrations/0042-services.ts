@@ -4,6 +4,5 @@ import type { Migration } from './migration.ts'
 export const services: Migration = {
   number: 42,
   name: 'services',
-  mark: 'expand',
   statements: ['alter table instances add column services text'],
 }

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const fleetUpkeep: Migration = {
   number: 43,
   name: 'fleet-upkeep',
-  mark: 'expand',
   statements: [
     'alter table instances add column made_from text',
     'alter table instances add column replace_cause text',

@@ -4,7 +4,6 @@ import type { Migration } from './migration.ts'
 export const volumeWriters: Migration = {
   number: 44,
   name: 'volume-writers',
-  mark: 'expand',
   statements: [
     `create table volume_writers (
       cluster_id text not null, volume text not null, service text not null, body text not null,

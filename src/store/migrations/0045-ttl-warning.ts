@@ -4,6 +4,5 @@ import type { Migration } from './migration.ts'
 export const ttlWarning: Migration = {
   number: 45,
   name: 'ttl-warning',
-  mark: 'expand',
   statements: ['alter table leases add column ttl_warned_for bigint'],
 }

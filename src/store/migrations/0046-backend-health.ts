@@ -4,6 +4,5 @@ import type { Migration } from './migration.ts'
 export const backendHealth: Migration = {
   number: 46,
   name: 'backend-health',
-  mark: 'expand',
   statements: ['alter table backends add column health text'],
 }

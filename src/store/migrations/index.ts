@@ -1,7 +1,4 @@
-/**
- * Numbered migrations, in SQL that both databases accept. An `expand` migration lets older versions keep running; a `contract` migration
- * raises the oldest version allowed.
- */
+/** Numbered migrations, in SQL that both databases accept. The previous release must keep running on the result. */
 import { first } from './0001-first.ts'
 import { sweeps } from './0002-sweeps.ts'
 import { coverage } from './0003-coverage.ts'
@@ -48,6 +45,7 @@ import { fleetUpkeep } from './0043-fleet-upkeep.ts'
 import { volumeWriters } from './0044-volume-writers.ts'
 import { ttlWarning } from './0045-ttl-warning.ts'
 import { backendHealth } from './0046-backend-health.ts'
+import { minimumVersion } from './0047-minimum-version.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -97,4 +95,5 @@ export const migrations: readonly Migration[] = [
   volumeWriters,
   ttlWarning,
   backendHealth,
+  minimumVersion,
 ]

@@ -3,7 +3,8 @@
 export interface Migration {
   number: number
   name: string
-  mark: 'expand' | 'contract'
+  /** The oldest release that may use the database afterwards, and the newest schema that it knows. */
+  oldest?: { version: string; schema: number }
   statements: string[]
   /** Statements only for PostgreSQL. They may change storage settings, but never data. */
   postgresql?: string[]
