@@ -17,7 +17,7 @@ const projectOf = ([worker, include]: [Worker, string[]]): TestProjectInlineConf
   test: {
     name: worker,
     include,
-    setupFiles: ['intervals', 'package-alias', 'bundled-cleanup', 'compile-cache', ...(lag ? ['lag'] : [])].map(
+    setupFiles: ['intervals', 'timeouts', 'package-alias', 'bundled-cleanup', 'compile-cache', ...(lag ? ['lag'] : [])].map(
       (name) => `test/support/${name}.ts`,
     ),
     pool: 'forks',

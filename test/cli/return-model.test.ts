@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
+import { beginStep } from '../support/step.ts'
 import { patience, until } from '../support/until.ts'
 import { filesIn, sh } from './boxes/checkout.ts'
 import { startJob } from './boxes/job.ts'
@@ -251,8 +252,11 @@ it.each(syncSeeds)(
   { timeout: 120_000 * patience },
   async (seed) => {
     const world = openWorld()
-    for (const [at, next] of fc.sample(step, { seed, numRuns: 40, unbiased: true }).entries())
-      await expect(play(world, next), `step ${at}: ${JSON.stringify(next)}`).resolves.toBeUndefined()
+    for (const [at, next] of fc.sample(step, { seed, numRuns: 40, unbiased: true }).entries()) {
+      const name = `step ${at}: ${JSON.stringify(next)}`
+      beginStep(name)
+      await expect(play(world, next), name).resolves.toBeUndefined()
+    }
     await endOrphan(world)
     await endJob(world)
   },

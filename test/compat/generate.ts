@@ -1,4 +1,4 @@
-/** `node test/compat/generate.ts COMMIT` runs that commit's code and saves what it produces in `fixtures/COMMIT`. Needs PostgreSQL. */
+/** `node test/compat/generate.ts COMMIT` runs that commit's code and saves what it produces in `fixtures/COMMIT`. Needs PostgreSQL and Docker. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { unpackBefore } from '../chaos/before.ts'
@@ -11,6 +11,7 @@ import { openCoordinator, type Coordinator } from './coordinator.ts'
 import type { RecordedCommand } from './fixtures.ts'
 import { anonymize, scrub, useDummies } from './generate/dummies.ts'
 import { dumpPostgres, dumpSqlite } from './generate/dump.ts'
+import { leavePrivateFolder } from './generate/private-folder.ts'
 import { commands, populate, reads } from './generate/scenario.ts'
 import type { Document } from './openapi.ts'
 import { commandsOf, namesIn } from './surface.ts'
@@ -122,6 +123,7 @@ try {
     await saveCoordinator(build, folder())
     await saveCoordinator(build, folder(), postgres.url)
     await saveDirect(build, folder())
+    for (const [name, text] of await leavePrivateFolder(unpacked.program, folder())) files.set(`private/${name}`, text)
   } finally {
     unpacked.remove()
   }

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { beginStep } from './step.ts'
 
 /**
  * How much longer than on a quiet machine a test waits before it says that something did not come. A deadline is no claim about
@@ -11,6 +12,7 @@ const pauseAfter = (probeMs: number): number => Math.min(Math.max(20, 2 * probeM
 
 /** Polls until `probe` returns anything but undefined, null or false. Throws with `what` after `deadlineMs` times `patience`. */
 export const until = async <T>(probe: () => T | Promise<T>, what: string, deadlineMs = 25_000): Promise<NonNullable<T>> => {
+  beginStep(`waiting until ${what}`)
   const waitMs = deadlineMs * patience
   const end = performance.now() + waitMs
   for (;;) {

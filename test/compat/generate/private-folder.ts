@@ -26,8 +26,9 @@ export const leavePrivateFolder = async (program: string, data: string): Promise
     running.catch(() => {})
     await once(running.child, 'exit')
     const names = globSync(['claims/*.json', 'claim-files/**'], { cwd: data })
-    const files = names.filter((name) => statSync(join(data, name)).isFile() && !name.endsWith('.lock'))
-    return new Map(files.map((name) => [name, readFileSync(join(data, name), 'utf8')]))
+    const files = names.filter((name) => statSync(join(data, name)).isFile() && !name.includes('.lock'))
+    const read = (name: string) => readFileSync(join(data, name), 'utf8').replace(/"docker:[^"]+"/, '"docker:example:/example/docker"')
+    return new Map(files.map((name) => [name, read(name)]))
   } finally {
     await docker.stop()
   }
