@@ -46,7 +46,7 @@ it('on PostgreSQL, only a living 0.8 stops the migration, and 0.9 then serves be
   await old.kill()
   const replicas = [await serve(today), await serve(v9)]
   expect(await run(v8, 'serve', port)).toMatchObject(tooNew)
-  const [first, second] = replicas.map(({ url, token }) => ({ LEASEHOLD_URL: url, LEASEHOLD_TOKEN: token() }))
+  const [first, second] = replicas.map((one) => ({ LEASEHOLD_URL: one.url, LEASEHOLD_TOKEN: one.token() }))
   expect(await run(today, 'warmup --provider process --slug box', first)).toMatchObject({ code: 0 })
   expect(await run(v9, 'stop box', second)).toMatchObject({ code: 0, stdout: expect.stringContaining('Deletion verified') })
 })

@@ -15,13 +15,14 @@ describe.each(fixtures.map((path) => [basename(dirname(path)), path]))("a lease'
     cpSync(fixture, folder, { recursive: true })
     const claims = openClaims(folder)
     const [leaseID] = claims.ids()
-    const reasons = async () => (await gatherStays(claims, 'automatic', { leaseID, isKept: false, readUse: () => 'none' })).map(({ reason }) => reason)
+    const reasons = async () =>
+      (await gatherStays(claims, 'automatic', { leaseID, isKept: false, readUse: () => 'none' })).map(({ reason }) => reason)
     return { reasons, own: claims.privateFiles(leaseID).folder }
   }
 
   it('still keeps the box for its unsaved edits and its job', async () => {
     const { reasons, own } = restore()
-    expect(await reasons()).toEqual(expect.arrayContaining(['unsaved_results', 'detached_unread']))
+    expect(await reasons()).toEqual(expect.arrayContaining(['unsaved_results', 'detached']))
     rmSync(own, { recursive: true })
     expect(await reasons()).toEqual([])
   })
