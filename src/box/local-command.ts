@@ -73,8 +73,7 @@ export const followChild = ({ child, evidence }: LocalCommand, stdio: Stdio | 'i
   const exited = Promise.withResolvers<void>()
   const drain = stdio === 'inherit' ? null : connectStreams(child, stdio)
   const report: Omit<CommandEnd, 'status' | 'problem'> = { state: child.connected ? 'unknown' : 'ended' }
-  // A provider package may bring an older helper, which sends only the state.
-  child.on('message', (sent: object | string) => Object.assign(report, typeof sent === 'string' ? { state: sent } : sent))
+  child.on('message', (sent: object) => Object.assign(report, sent))
   const wait = async (): Promise<CommandEnd> => {
     const [code, signal] = (await once(child, 'exit', { signal: abandoned.signal })) as [number | null, NodeJS.Signals | null]
     exited.resolve()

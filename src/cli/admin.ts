@@ -110,7 +110,7 @@ const defineDelete = (command: Command, cli: Cli): void => {
     .summary("Release any owner's lease and delete its box now")
     .description("Release any owner's lease and wait for its box to be deleted.")
     .argument('<id>')
-    .option('--force', 'accepted for compatibility; the command never prompts')
+    .option('--force', 'has no effect: the command never prompts')
   withJson(withConnection(command))
   examples(command, 'admin delete lh_0123456789ab')
   act(command, async (flags, id = '') => {

@@ -17,7 +17,7 @@ interface Answer {
 const backupDoubt = 'newer-than-backup'
 
 /** Every member of a group has the doubt about a backup, which is said once. */
-const question = ({ members, deletes = members, signs }: KeepingView): string => {
+const question = ({ deletes, signs }: KeepingView): string => {
   const firstDoubt = signs.find(({ code }) => code === backupDoubt)
   const reasons = signs.filter((sign) => sign.code !== backupDoubt || sign === firstDoubt).map(({ text }) => text)
   return printable(`this deletes ${deletes.join(', ')} and overrides the reason to keep it (${reasons.join('; ')})`)
@@ -35,7 +35,7 @@ const pathOf = (key: string): string => `/v1/keeping/${segment(key)}`
 /** Several ids may name members of one group, so a sign that one leaves in force may be overridden by another. */
 const warningsOf = (views: readonly KeepingView[]): string[] => {
   const overridden = new Set(views.flatMap(({ signs }) => signs.map(({ text }) => text)))
-  const remaining = views.flatMap((view) => view.remaining ?? []).filter(({ text }) => !overridden.has(text))
+  const remaining = views.flatMap((view) => view.remaining).filter(({ text }) => !overridden.has(text))
   const texts = [...remaining.map(({ text }) => `this sign stays in force: ${text}`), ...views.flatMap(({ warning }) => warning ?? [])]
   return [...new Set(texts)].map((text) => printable(text))
 }

@@ -4,7 +4,7 @@ import { withOwnForecasts } from '../leasing/explanation.ts'
 import type { Session } from '../leasing/session.ts'
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
-import { machineEnds, machineKinds } from '../model/cost.ts'
+import { machineKinds } from '../model/cost.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
 import { directLimitText, type DirectMachineView } from '../model/direct/machines.ts'
 import type { BackendView, Costs, FindingView, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
@@ -110,16 +110,14 @@ const leftOut = async (
 
 const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<Row>[] => [
   { title: 'NAME', cell: (one) => one.name },
-  ...(machines.some(({ name, title = name }) => title !== name)
-    ? [{ title: 'CREATED AS', cell: (one: MachineView) => one.title ?? one.name }]
-    : []),
+  ...(machines.some(({ name, title }) => title !== name) ? [{ title: 'CREATED AS', cell: (one: MachineView) => one.title }] : []),
   { title: 'KIND', cell: (one) => (one.expired ? 'expired' : machineKinds[one.kind]) },
   { title: 'OWNER', cell: (one) => one.ownerName ?? one.owner },
   ...(machines.some(({ project }) => project !== 'default') ? [{ title: 'PROJECT', cell: (one: MachineView) => one.project }] : []),
   { title: 'BACKEND', cell: (one) => one.backend },
   { title: 'AGE', cell: (one) => briefDuration(Math.max(0, nowMs - Date.parse(one.createdAt))) },
   { title: 'COST/H', cell: (one) => hourlyCell(one.price) ?? 'unknown', align: 'right' },
-  { title: 'WILL END BY', cell: (one) => one.endedBy ?? machineEnds[one.kind] },
+  { title: 'WILL END BY', cell: (one) => one.endedBy },
 ]
 
 export const define = (command: Command, cli: Cli): void => {

@@ -152,11 +152,10 @@ const sweepsText = ({ canList, mode, origin, intervalSeconds }: SweepModeView): 
 const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, machines: readonly DirectMachineView[]): string => {
   const { running } = overview
   const now = Date.parse(status.now)
-  // An older coordinator sends none of these.
-  const { review, caps = [], notificationTroubles = [], applicationTroubles = [], failingBackends = [] } = status as Partial<StatusView>
+  const { review, caps, notificationTroubles, applicationTroubles, failingBackends } = status
   const failures = failingBackends.length + applicationTroubles.length + status.troubles.length
   const fields = cli.fields([
-    ...failingBackends.map(({ project, backend, work = 'reads', since, error }): [string, string] => [
+    ...failingBackends.map(({ project, backend, work, since, error }): [string, string] => [
       'failing',
       printable(`${work} of backend ${project}/${backend}, first failure ${relative(since, now)}: ${error}; see "leasehold doctor"`),
     ]),
@@ -175,7 +174,7 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, m
     ['removals', counts(status.counts.removals)],
     ['next', overview.next],
     ['open findings', status.counts.findings],
-    ['needs review', review ? reviewSummary(review, failures) : status.forPerson.join(', ')],
+    ['needs review', reviewSummary(review, failures)],
     ...notificationTroubles.map((one): [string, string] => ['notifications', printable(`${one.target}: ${one.message}`)]),
     ...applicationTroubles.map(({ application, message }): [string, string] => [
       'failing',
@@ -199,7 +198,7 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, m
     ...status.circuits.map((one): [string, string] => ['circuit', printable(`${one.scope}: ${circuitText(one)}`)]),
   ])
   const table = machines.length === 0 ? '' : `\n${directMachinesTable(cli, machines, now)}`
-  const head = fields + table + (review ? reviewList(review) : '')
+  const head = fields + table + reviewList(review)
   if (overview.replicas.length === 0) return head
   const replicas = cli.table(
     [

@@ -41,15 +41,14 @@ export const define = (command: Command, cli: Cli): void => {
   examples(revoke, 'admin token revoke tk_0190f3c2a1b47d4c')
   act(revoke, async (flags, id = '') => {
     const { client } = await cli.session(flags)
-    const { token, liveLeases = [] } = (await client.call<Revoked>('DELETE', `/v1/tokens/${segment(id)}`)).body
+    const { token, liveLeases } = (await client.call<Revoked>('DELETE', `/v1/tokens/${segment(id)}`)).body
     cli.show(flags, token, () => `Revoked token ${token.name} (${token.id}).\n${liveLeasesText(cli, token.name, liveLeases)}`)
   })
 }
 
 interface Revoked {
   token: TokenView
-  /** An older coordinator omits it. */
-  liveLeases?: LiveLease[]
+  liveLeases: LiveLease[]
 }
 type LiveLease = Pick<LeaseView, 'id' | 'slug' | 'project' | 'expiresAt'>
 

@@ -62,10 +62,6 @@ const cancelling = { deadlineMs: 20_000, retry: { forMs: 5000 } }
 
 export const newCreateKey = (): CreateKey => ({ leaseID: `lh_${hex(6)}`, createAttemptID: `cat_${hex(16)}` })
 
-/** Older coordinators send only the message, without the detail. */
-export const needsSshKey = ({ code, answer }: ApiError): boolean =>
-  code === 'bad_request' && (asksForSshKey(answer) || answer.message.startsWith('sshPublicKey: backend'))
-
 const untilActive = async (client: Client, first: LeaseView, signal: AbortSignal | undefined): Promise<LeaseView> => {
   let lease = first
   for (let pauseMs = 100; lease.state === 'provisioning'; pauseMs = Math.min(pauseMs * 1.5, 2000)) {
@@ -122,9 +118,9 @@ export const prepareCreate = (client: Client, request: LeaseRequest, steps: Crea
   }
   const release = async (): Promise<LeaseView> => (await releaseLease(client, leaseID, { delete: true }, cancelling)).lease
   const createOrJoin = async (): Promise<LeaseAnswer> => {
-    // Most boxes need no SSH key, and older coordinators reject one, so a key is made only when the backend asks for it.
+    // Most boxes need no SSH key, so one is made only when the backend asks for it.
     const answer = await send(request).catch(async (error: unknown) => {
-      if (!(error instanceof ApiError && needsSshKey(error))) throw error
+      if (!(error instanceof ApiError && asksForSshKey(error.answer))) throw error
       return send({ ...request, sshPublicKey: await steps.sshPublicKey() }).catch((second: unknown) => {
         // Another caller of the same reuse name was faster, and may share this caller's keys.
         if (second instanceof ApiError && second.answer['onlyKeyDiffers']) return send(request)

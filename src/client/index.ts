@@ -1,6 +1,7 @@
 /** The client of the coordinator's HTTP API. Every call has a deadline, and an idempotent call can be retried. Redirects are not followed. */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { packageVersion } from '../lib/package.ts'
 import type { ErrorAnswer } from '../model/wire/index.ts'
 import { ApiError, ClientError, isTransient, TokenUnavailable } from './errors.ts'
 import { connectionFailure, foreignResponse, proxyRefusal, timedOut } from './failure.ts'
@@ -83,6 +84,7 @@ const tokenFrom = async (source: TokenSource | null, stop: AbortSignal): Promise
 }
 
 export const createClient = ({ url, origin, token: source, tokenHint, connectHint, environment }: ClientOptions): Client => {
+  const userAgent = `leasehold/${packageVersion()}`
   let known = false
   let connected = false
 
@@ -98,7 +100,7 @@ export const createClient = ({ url, origin, token: source, tokenHint, connectHin
     const headers = {
       ...options.headers,
       accept: 'application/json',
-      'user-agent': 'leasehold',
+      'user-agent': userAgent,
       ...(token === null ? {} : { authorization: `Bearer ${token}` }),
       ...(body === undefined ? {} : { 'content-type': 'application/json' }),
     }

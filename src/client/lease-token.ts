@@ -12,8 +12,7 @@ const leaseRoute = /^\/v1\/leases\/([^/]+)(?:\/(access|heartbeat|release|runs))?
 
 /**
  * Remembers the lease tokens in responses, and uses them for requests about those leases. A request that writes an event tries the
- * caller's token first, so that the event names the caller. Other requests try it second, because older coordinators refuse reads with a
- * lease token.
+ * caller's token first, so that the event names the caller. Other requests try it second, after the lease token.
  * @param tokens lease tokens by lease id
  */
 export const withLeaseTokens = (client: Client, tokens = new Map<string, string>()): Client => {

@@ -59,7 +59,7 @@ const followProgress = async ({ client, direct }: Holder, id: string, { signal, 
 }
 
 const reportChanges = ({ notify }: Holder, request: LeaseRequest, answer: LeaseAnswer): void => {
-  // Direct mode and older coordinators send only the warnings.
+  // Direct mode sends only the warnings.
   const { lease, warnings = [], capped = cappedFields(request), started } = answer
   for (const text of warnings) {
     const cap = capped.find(({ warning }) => warning === text)

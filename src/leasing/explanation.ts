@@ -15,8 +15,8 @@ export const readExplanation = async (session: Session, key: string, query: { re
 
 type Warn = (text: string) => void
 
-/** A lease's own token may not read a forecast, and an older coordinator refuses the query. */
-const expectedStatuses = new Set([400, 403, 404])
+/** A lease's own token may not read a forecast. */
+const expectedStatuses = new Set([403, 404])
 
 const isExpected = (session: Session, error: unknown): boolean =>
   !session.direct && error instanceof ApiError && expectedStatuses.has(error.status)

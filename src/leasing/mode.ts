@@ -77,7 +77,7 @@ export const fallbackProvider = ({ direct }: Pick<Holder, 'direct'>): string | u
 /** The parts of `status` that depend on the mode. */
 export interface Overview extends Pick<StatusView, 'sweeps' | 'replicas'> {
   coordinator: string
-  /** An older coordinator does not send it. */
+  /** Undefined in direct mode. */
   running: StatusView['running'] | undefined
   next: string | null
   notCounted: string[]
@@ -86,7 +86,7 @@ export interface Overview extends Pick<StatusView, 'sweeps' | 'replicas'> {
 export const overviewOf = ({ direct, client }: Pick<Holder, 'direct' | 'client'>, status: StatusView): Overview => {
   const afterRestore = status.stops.length > 0 ? unlistedBoxesText : status.notCounted
   const untracked = status.untracked ? `${untrackedCountText(status.untracked)}; "leasehold sweep --dry-run" lists them` : null
-  const notCounted = [afterRestore, untracked].filter((text) => text != null)
+  const notCounted = [afterRestore, untracked].filter((text) => text !== null)
   if (!direct) return { ...status, coordinator: client.url, next: null, notCounted }
   const isUnfinished = ['preparing', 'removing', 'verifying'].some((state) => (status.counts.removals[state] ?? 0) > 0)
   const next = isUnfinished ? '"leasehold list" shows the unfinished deletions, and "leasehold stop ID" resumes one' : null

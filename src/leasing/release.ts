@@ -17,7 +17,7 @@ const busyEngineMs = 600_000
 /** How long a caller waits for a cloud to accept the delete. */
 const acceptMs = 30_000
 
-/** A local box is deleted within milliseconds, so the coordinator answers the release when that is done. Older ones ignore the header. */
+/** A local box is deleted within milliseconds, so the coordinator answers the release when that is done. */
 const callOptions = ({ provider }: LeaseView, wait: boolean): CallOptions =>
   wait && !isCloud(provider) ? { ...patiently, headers: { prefer: 'wait=1' } } : patiently
 

@@ -12,7 +12,7 @@ import { type Holder, markInUse } from './holder.ts'
 import { keepRenewing } from './renew.ts'
 import { autoCleanupOf } from './session.ts'
 
-/** An older coordinator refuses the query. The caller's next request reports any other refusal. */
+/** Null for a refusal, which the caller's next request reports. */
 const askAccess = ({ client }: Holder, { id }: LeaseView, options: CallOptions): Promise<AccessAnswer | null> =>
   client.get<AccessAnswer>(`${leasePath(id)}/access`, { ...patiently, deadlineMs: 60_000, ...options }).catch((error: unknown) => {
     if (error instanceof ApiError) return null

@@ -14,17 +14,6 @@ export const machineKinds: Record<MachineKind, string> = {
   orphan: 'orphaned',
 }
 
-/** What ends a machine of each kind. */
-export const machineEnds: Record<MachineKind, string> = {
-  lease: 'release or expiry',
-  retained: '"leasehold stop"',
-  held: 'lifting its hold, label or other block',
-  deleting: 'its pending deletion',
-  pool: 'scaling its fleet down',
-  host: '"leasehold admin hosts release"',
-  orphan: 'a sweep in delete mode',
-}
-
 /** How many machines a list by end compares. A forecast can take many reads, so a short page compares fewer. */
 export const comparedByEnd = (limit: number): number => Math.min(500, Math.max(100, limit * 10))
 

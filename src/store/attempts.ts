@@ -151,11 +151,8 @@ export const lacksBackstop = (attempt: AttemptRow): boolean => identityOf(attemp
 export const isNewerThanBackup = ({ requested }: Pick<AttemptRow, 'requested'>): boolean =>
   requested !== null && (JSON.parse(requested) as Requested).isNewerThanBackup === true
 
-/**
- * The `ended_at` of an attempt that is newer than a backup. Versions up to 0.7 do not know that doubt, but they classify no group before its
- * attempts have ended, so this keeps their sweeps from deleting it.
- */
-export const neverEnded = Date.UTC(9000, 0)
+/** Versions 0.8 and 0.9 store this instead of null for an attempt that is newer than a backup. */
+const neverEnded = Date.UTC(9000, 0)
 
 export const attemptEndedAt = ({ ended_at: at }: Pick<AttemptRow, 'ended_at'>): number | null => (at === neverEnded ? null : at)
 

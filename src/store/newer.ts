@@ -3,7 +3,7 @@ import { uuidv7Hex } from '../lib/ids.ts'
 import type { AttemptId } from '../model/ids.ts'
 import { readEvidence, type RecordedVerdict } from '../model/findings/evidence.ts'
 import type { Requested } from '../model/keeping/record.ts'
-import { attemptsOf, isNewerThanBackup, neverEnded, type AttemptRow } from './attempts.ts'
+import { attemptsOf, isNewerThanBackup, type AttemptRow } from './attempts.ts'
 import type { FindingRow } from './findings.ts'
 import { ledgerByRef } from './ledger.ts'
 import type { Session, Tx } from './store.ts'
@@ -35,7 +35,7 @@ export const insertNewerAttempt = async (tx: Tx, name: string, attempt: NewerAtt
       instance_id: ledger.owner_id as AttemptRow['instance_id'],
       number: Math.min(1, ...numbers) - 1,
       outcome: 'abandoned',
-      ended_at: neverEnded,
+      ended_at: null,
     })
     .onConflict((conflict) => conflict.doNothing())
     .executeTakeFirst()

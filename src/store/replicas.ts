@@ -62,7 +62,7 @@ export const isKnownDead = async (session: Session, id: string): Promise<boolean
   return row !== undefined && row.stopped_at !== null
 }
 
-/** The running replicas that sent a heartbeat since `since`, in ms. Replicas too old to record their settings are left out. */
+/** The running replicas that sent a heartbeat since `since`, in ms. Those that have recorded no settings are left out. */
 export const liveSettings = async (session: Session, since: number): Promise<{ id: string; name: string; settings: ReplicaSettings }[]> =>
   (await runningReplicas(session)).flatMap(({ id, host, pid, alive_at: aliveAt, settings }) =>
     settings === null || aliveAt < since ? [] : [{ id, name: `${host} (pid ${pid})`, settings: JSON.parse(settings) as ReplicaSettings }],

@@ -101,6 +101,12 @@ const notFound: Reply = { status: 404, body: { error: 'not_found', message: 'the
 const find = (fake: FakeCoordinator, identifier: string): LeaseView | undefined =>
   fake.leases.get(identifier) ?? [...fake.leases.values()].find(({ slug, endedAt }) => slug === identifier && endedAt === null)
 
+/** An ended slug is not found, but the reply names its newest lease. */
+const notLive = (fake: FakeCoordinator, key: string): Reply => {
+  const newestLeaseID = [...fake.leases.values()].findLast(({ slug }) => slug === key)?.id
+  return { status: 404, body: { error: 'not_found', message: 'there is no such lease', newestLeaseID } }
+}
+
 const create = (fake: FakeCoordinator, body: Record<string, unknown>, id: string): Reply => {
   const key = (body['createAttemptID'] as string | undefined) ?? null
   const replay = fake.leases.get(id)
@@ -127,7 +133,7 @@ const leaseRoute = (fake: FakeCoordinator, seen: Seen, identifier: string, actio
     Object.assign(lease, { state: 'released', endedAt: at, cleanup: cleanup('gone') })
     return { status: 200, body: { canceledCreate: { state: 'canceled' }, lease } }
   }
-  if (!lease) return notFound
+  if (!lease) return notLive(fake, identifier)
   if (action === '' && seen.method === 'GET') {
     if (lease.state === 'provisioning') lease.state = 'active'
     const answer = { ...lease }
@@ -135,6 +141,7 @@ const leaseRoute = (fake: FakeCoordinator, seen: Seen, identifier: string, actio
     return { status: 200, body: { lease: answer } }
   }
   if (action === 'access') return { status: 200, body: { access } }
+  if (action === 'runs') return { status: 200, body: {} }
   if (action === 'heartbeat') {
     if (lease.endedAt !== null) return { status: 409, body: { error: 'lease_ended', message: 'the lease has ended' } }
     const idle = (seen.body as { idleTimeoutSeconds?: number }).idleTimeoutSeconds
@@ -156,6 +163,7 @@ const contract = (fake: FakeCoordinator, seen: Seen): Reply => {
     return create(fake, body, (body['leaseID'] as string | undefined) ?? 'lh_ffffffffffff')
   }
   if (seen.path === '/v1/leases') return { status: 200, body: { leases: [...fake.leases.values()] } }
+  if (seen.path === '/v1/holds' && seen.method === 'POST') return notLive(fake, (seen.body as { targetID: string }).targetID)
   if (seen.path === '/v1/events') {
     const limit = Number(seen.query['limit'] ?? 100)
     const before = seen.query['before']

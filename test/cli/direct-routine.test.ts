@@ -60,9 +60,8 @@ it('suggests commands that stay in direct mode if only a flag selected it', asyn
   await world.warmup('--reuse work')
   await world.run('freeze --reason incident')
   expect((await world.json('explain work')).forecast.next).toMatchObject([{ command: 'leasehold freeze --lift' }])
-  const { forecast, tree } = await world.json('explain work --url none')
+  const { forecast } = await world.json('explain work --url none')
   expect(forecast.next).toMatchObject([{ command: 'leasehold freeze --lift --direct' }])
-  expect(tree.children.at(-1).fact).toBe('leasehold freeze --lift --direct  # resume deletions')
 })
 
 it('explains a box by its reuse name, and cleanup deletes it as explain says', async () => {

@@ -183,6 +183,21 @@ eachStore('the short answer', (open) => {
     expect((await ask(w, key)).heldBack).toMatchObject([freeze])
   })
 
+  it('has the steps of a subject without a forecast in a field, and for the CLI of 0.9 in the tree', async () => {
+    const w = await world()
+    const lease = await leaseOn(w.engine, long)
+    await w.sweep()
+    const [ofBackend, ofLease] = [await ask(w, 'default/local'), await ask(w, lease.id)]
+    const stepNodes = ({ tree }) => tree.children.filter(({ source }) => source === 'next')
+    const command = 'leasehold sweep'
+    expect([ofBackend.forecast, ofBackend.next]).toMatchObject([undefined, [{ command }]])
+    expect(stepNodes(ofBackend)).toMatchObject([{ fact: expect.stringContaining(`${command}  # `) }])
+    expect(explanationText(cli, ofBackend, false)).toContain(`:  ${command}\n`)
+    // A coordinator of 0.9 sends no such field.
+    expect(explanationText(cli, { ...ofBackend, next: undefined }, false)).toContain(command)
+    expect([ofLease.next, stepNodes(ofLease)]).toEqual([undefined, []])
+  })
+
   it('escapes control characters in names and reasons', async () => {
     const w = await world()
     const view = await ask(w, (await leaseOn(w.engine, long)).id)

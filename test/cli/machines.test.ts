@@ -18,6 +18,8 @@ afterEach(async () => {
 const machine = (name, more = {}) => ({
   kind: 'lease',
   name,
+  title: name,
+  endedBy: 'release or expiry',
   project: 'default',
   owner: 'ana',
   backend: 'ec2',
@@ -35,7 +37,10 @@ const serve = (machines) => {
 }
 
 it('lists machines with their cost and what ends them', async () => {
-  serve([machine('calm-otter'), machine('lost', { kind: 'orphan', owner: null, backend: 'lab', price: null })])
+  serve([
+    machine('calm-otter'),
+    machine('lost', { kind: 'orphan', owner: null, backend: 'lab', price: null, endedBy: 'a sweep in delete mode' }),
+  ])
   expect(await box.run(['machines'])).toEqual({
     status: 0,
     out: `NAME        KIND      OWNER  BACKEND  AGE      COST/H  WILL END BY

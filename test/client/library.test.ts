@@ -69,7 +69,7 @@ describe('a lease handle', () => {
     expect(attached.signal.reason).toBeInstanceOf(LeaseEnded)
   })
 
-  it("uses the caller's token where an older coordinator refuses the lease token", async () => {
+  it("uses the caller's token if the coordinator refuses the lease token", async () => {
     const refusal = { status: 403, body: { error: 'forbidden', message: 'a lease token can only renew and release its own lease' } }
     const { client } = await connect(({ method, token }) => (method === 'GET' && token.startsWith('lht_') ? refusal : null))
     await using lease = await client.lease(sim)

@@ -5,6 +5,7 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import manifest from '../../package.json' with { type: 'json' }
 import { createClient } from '../../src/client/index.ts'
 import { startCoordinator as startFake } from '../cli/coordinator.ts'
 import { sandbox } from '../cli/run-cli.ts'
@@ -27,6 +28,15 @@ const clock = () => {
   onTestFinished(() => spy.mockRestore())
   return (ms) => void (ahead += ms)
 }
+
+it('names its version in the user agent', async () => {
+  const server = createServer(({ headers }, reply) => reply.end(JSON.stringify(headers))).listen(0, '127.0.0.1')
+  onTestFinished(() => server.close())
+  await once(server, 'listening')
+  const url = `http://127.0.0.1:${server.address().port}`
+  const client = createClient({ url, origin: 'the test', token: null, tokenHint: '', environment: {} })
+  expect(await client.get('/')).toMatchObject({ 'user-agent': `leasehold/${manifest.version}` })
+})
 
 describe('behind a load balancer', () => {
   let home, coordinator, port

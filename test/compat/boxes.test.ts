@@ -7,9 +7,15 @@ import { boxAt } from '../cli/boxes/box.ts'
 import { makeBusybox } from '../library/world.ts'
 import { openWorkTree } from '../modes/work-tree-world.ts'
 import { slow } from '../modes/world.ts'
-import { freePort, startCoordinator } from '../support/coordinator.ts'
 import { scratchFolder } from '../support/git.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
+
+/** Runs a release's CLI in a work tree. */
+const releaseIn = ({ root, environment }, commit) => {
+  const old = unpackBefore({ commit })
+  onTestFinished(() => old.remove())
+  return (...words) => promisify(execFile)(old.program, words, { cwd: `${root}/a`, env: environment })
+}
 
 withOwnDocker('a box of an earlier version', () => {
   const cases = ['1adfa845', '19407c6b', 'b56a9557', '331abfa1'].flatMap((commit) => [
@@ -29,11 +35,10 @@ withOwnDocker('a box of an earlier version', () => {
     expect((await box.cli(['stop', 'old'])).out).toContain('Deletion verified')
   })
 
-  it('from b56a9557 keeps its unsaved results, wakes, and can then still be renewed by that version', async () => {
-    const old = unpackBefore({ commit: 'b56a9557' })
-    onTestFinished(() => old.remove())
-    const { root, environment, ok, json, pass, home, unsaved } = await openWorkTree('direct')
-    const before = (...words) => promisify(execFile)(old.program, words, { cwd: `${root}/a`, env: environment })
+  it('from b56a9557 keeps its unsaved results, wakes, and can then still be renewed by 0.9', async () => {
+    const tree = await openWorkTree('direct')
+    const { ok, json, pass, home, unsaved } = tree
+    const [before, previous] = [releaseIn(tree, 'b56a9557'), releaseIn(tree, '05a51cc5')]
     const running = before('run', '--sync-back', '--', 'sh', '-c', 'echo edited > code; echo begun; sleep 600')
     running.child.stdout.once('data', () => running.child.kill('SIGINT'))
     await expect(running).rejects.toMatchObject({ stderr: expect.stringContaining('interrupted') })
@@ -42,14 +47,13 @@ withOwnDocker('a box of an earlier version', () => {
     expect((await json('cleanup')).decisions).toContainEqual(expect.objectContaining({ reason: 'unsaved' }))
     await ok('run --sync-back')
     expect(home('cat code')).toBe('edited\n')
-    expect((await before('heartbeat', '.')).stdout).toContain('Renewed')
+    expect((await previous('heartbeat', '.')).stdout).toContain('Renewed')
   })
 
-  it('from 32af7504 gets a new network but no new container, and that version uses and deletes a repaired box', slow, async () => {
-    const old = unpackBefore({ commit: '32af7504' })
-    onTestFinished(() => old.remove())
-    const { root, environment, docker, ok, json, pass, boxes } = await openWorkTree('direct')
-    const before = (...words) => promisify(execFile)(old.program, words, { cwd: `${root}/a`, env: environment })
+  it('from 32af7504 gets a new network but no new container, and 0.9 uses and deletes a repaired box', slow, async () => {
+    const tree = await openWorkTree('direct')
+    const { docker, ok, json, pass, boxes } = tree
+    const [before, previous] = [releaseIn(tree, '32af7504'), releaseIn(tree, '05a51cc5')]
     const sleepAndPrune = async (what) => {
       await pass(40)
       await docker(what, 'prune', '--force')
@@ -65,21 +69,8 @@ withOwnDocker('a box of an earlier version', () => {
     await sleepAndPrune('system')
     await ok('run -- true')
     await pass(40)
-    expect((await before('run', '--', 'cat', 'notes')).stdout).toBe('new\n')
-    expect((await before('stop', (await json('status .')).id)).stdout).toContain('Deletion verified')
+    expect((await previous('run', '--', 'cat', 'notes')).stdout).toBe('new\n')
+    expect((await previous('stop', (await json('status .')).id)).stdout).toContain('Deletion verified')
     expect(await boxes()).toEqual({})
   })
-})
-
-it('a coordinator of an earlier version refuses services, and creates no box without them', async () => {
-  const [old, data] = [unpackBefore({ commit: '19407c6b' }), scratchFolder()]
-  const coordinator = await startCoordinator({ data: data.folder, port: await freePort(), program: old.program })
-  onTestFinished(() => coordinator.stop().then(() => [old, data].forEach((one) => one.remove())))
-  const box = boxAt(data.folder, '', { LEASEHOLD_DATA: data.folder })
-  box.write({ '.leasehold.yml': JSON.stringify({ services: { db: { image: 'postgres', port: 5432 } } }) })
-  expect(await box.cli(['run', '--trust', '--provider', 'process', '--', 'true'])).toMatchObject({
-    status: 2,
-    err: expect.stringContaining('services'),
-  })
-  expect((await box.cli(['list', '--json'])).out.trim()).toBe('[]')
 })

@@ -32,19 +32,6 @@ eachStore('a replica', (open) => {
     return { store, provider, able, other, lease, refresh, removal }
   }
 
-  it('of an older version blocks a box that it would create incompletely, until it has stopped', async () => {
-    const store = await open()
-    const provider = { ...scriptedProvider(), isEngine: true, machineChoices: () => ({ serviceImages: [] }) }
-    const { context } = await manualEngine(store, provider)
-    await startEngine(await createEngine({ store, providers: [provider], log: silentLog, version: '0.3.0', watchClocks: false }))
-    const create = () => createLease(context, root, { services: { db: { image: 'postgres', port: 5432 } } })
-    // Only PostgreSQL has replicas.
-    if (store.dialect === 'postgresql') await expect(create()).rejects.toThrow('runs version 0.3.0')
-    await createLease(context, root, {})
-    await advance(store, 60_000)
-    await create()
-  })
-
   it.each(Object.keys(lacks))('that lacks %s leaves creates and removals to one that can do them', async (what) => {
     const { provider, able, other, lease, removal } = await pair(lacks[what]())
     await releaseLease(other.context, ann, lease.id, {})

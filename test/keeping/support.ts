@@ -2,6 +2,7 @@
 import { addHold, discardKept, getKeeping } from '../../src/engine/admin/index.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
+import { stepText } from '../../src/model/explain/next-step.ts'
 import { root } from '../support/engine.ts'
 
 export const never = new AbortController().signal
@@ -11,8 +12,13 @@ export const codes = async (e) => (await e.findings()).map(({ code }) => code).t
 export const events = (e, code) => e.store.read(({ db }) => db.selectFrom('events').select('message').where('code', '=', code).execute())
 export const holdLease = (e, { id }) => addHold(e.engine.context, root, { targetType: 'lease', targetID: id, reason: 'wanted' })
 export const retain = (e, { id }) => releaseLease(e.engine.context, root, id, { delete: false })
-export const answer = async (e, key, source = 'result') =>
-  (await explainKey(e.engine.context, root, key, never)).tree.children.filter((node) => node.source === source).map(({ fact }) => fact)
+/** A part of an explanation's forecast: its first sentence, the later ones, or its steps. */
+export const answer = async (e, key, part = 'result') => {
+  const { forecast, next } = await explainKey(e.engine.context, root, key, never)
+  if (part === 'next') return (forecast?.next ?? next).map((step) => stepText(step))
+  const summary = forecast?.summary ?? []
+  return part === 'result' ? summary.slice(0, 1) : summary.slice(1)
+}
 export const reportOnly = (e) => {
   const settings = e.engine.context.sweepSettings
   e.engine.context.sweepSettings = (name) => ({ ...settings(name), mode: { value: 'report', origin: 'test' } })

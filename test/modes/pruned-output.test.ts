@@ -36,7 +36,7 @@ withOwnDocker('detached output', () => {
 
   it('is read where version 0.6 stored it, and is lost with that container', slow, async () => {
     const { cli, json, docker, pass, id, cloudID } = await detach()
-    await docker('exec', cloudID, 'sh', '-c', `rm -f /tmp/.leasehold-${id} && mv /.leasehold-guard/tmp/${id} /tmp/.leasehold-${id}`)
+    await docker('exec', cloudID, 'sh', '-c', `mv /.leasehold-guard/tmp/${id} /tmp/.leasehold-${id}`)
     expect(await json('logs .')).toMatchObject(result)
     await pass(100)
     await expect.poll(() => docker('ps', '--quiet')).toBe('')

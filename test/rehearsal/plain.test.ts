@@ -9,7 +9,6 @@ import { azureEngine } from '../providers/azure/support.ts'
 import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
 import { postgresDatabase } from '../support/databases.ts'
 import { drain } from '../support/drain.ts'
-import { startGateway } from '../support/gateway.ts'
 import { checksWith, computerAt, newRoot } from './world.ts'
 
 afterEach(killCoordinators)
@@ -35,15 +34,9 @@ it('warns if sweeps are off', async (context) => {
   expect([passed, checks.map(({ result }) => result)]).toEqual([true, ['ok', 'warning', 'ok', 'ok']])
 })
 
-it('skips what an older coordinator cannot check, and refuses --full for its backend', async (context) => {
+it("refuses --full for a backend of another host's coordinator", async (context) => {
   const { coordinator } = await open(context)
-  const { url } = await startGateway(
-    coordinator.url,
-    (request) => request.path.includes('/checks?') && { status: 404, body: { error: 'not_found', message: 'no route' } },
-  )
-  const laptop = computerAt(newRoot(context), { LEASEHOLD_URL: url, LEASEHOLD_TOKEN: coordinator.token() })
-  expect(checksWith('skipped', await laptop.ok(['backend', 'test', 'local']))).toEqual(['lookup', 'sweep'])
-  expect(checksWith('skipped', await laptop.ok(['backend', 'test', 'secret-name']))).toEqual(['enter', 'lookup', 'sweep', 'armed', 'moved'])
+  const laptop = computerAt(newRoot(context), { LEASEHOLD_URL: coordinator.url, LEASEHOLD_TOKEN: coordinator.token() })
   expect(await laptop.cli(['backend', 'test', 'secret-name', '--full'])).toMatchObject({
     status: 2,
     err: expect.stringContaining("coordinator's host"),

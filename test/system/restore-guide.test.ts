@@ -144,8 +144,8 @@ withAws('a restore on PostgreSQL', () => {
     expect(proxy.instances.get(wanted.cloudID).terminated).toBeFalsy()
   })
 
-  it('gives each of two projects its own machines, beside a replica of 0.8 that deletes them', { timeout: 240_000 }, async () => {
-    const old = unpackBefore({ commit: 'e83fad6c' })
+  it('gives each of two projects its own machines, beside a replica of 0.9 that deletes them', { timeout: 240_000 }, async () => {
+    const old = unpackBefore({ commit: '05a51cc5' })
     onTestFinished(() => old.remove())
     let config
     const site = await openSite((root) => {
@@ -182,8 +182,8 @@ withAws('a restore on PostgreSQL', () => {
     )
   })
 
-  it('gives a running replica of 0.7 nothing to delete, until a discard', { timeout: 240_000 }, async () => {
-    const old = unpackBefore({ commit: '62bdab5b' })
+  it('gives a replica of 0.9 nothing to delete, until a discard', { timeout: 240_000 }, async () => {
+    const old = unpackBefore({ commit: '05a51cc5' })
     onTestFinished(() => old.remove())
     let cloud
     const site = await openSite((root) => {
@@ -193,19 +193,17 @@ withAws('a restore on PostgreSQL', () => {
     site.backUp()
     const boxes = [await site.lease(), await site.lease()]
     await site.restore()
-    const replica = await site.start(old.program)
     const current = await site.start()
     await site.run(adopt)
-    // The older replica may take any of these sweeps, and records nothing.
     await until(
       async () => (await site.sweep()) && (await site.call('GET', '/v1/status')).status.running.count === 2,
       'both machines are recorded',
     )
     await current.stop()
+    await site.start(old.program)
 
     const running = async () =>
       JSON.parse(await site.run(`leasehold admin simulate list --path ${cloud} --json`)).filter(({ state }) => state === 'running')
-    site.use(replica)
     // Control: its sweeps delete an ordinary orphan, which is younger than the recorded machines.
     const orphan = await site.lease()
     await site.abandon(orphan)

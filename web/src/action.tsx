@@ -223,7 +223,7 @@ export const Discard = ({ id }: { id: string }): JSX.Element | null => {
   if (error && error.code !== 'not_found') return <Notice tone="warn">Discard is unavailable: {error.message}</Notice>
   const keeping = data?.keeping
   if (!keeping || discardRefusal(keeping) !== null) return null
-  const { members, deletes = members, signs, fingerprint, isOrphan, warning } = keeping
+  const { deletes, signs, fingerprint, isOrphan, warning } = keeping
   return (
     <Action
       label={`Discard, delete ${count(deletes.length, 'resource')}`}

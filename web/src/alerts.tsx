@@ -49,7 +49,7 @@ const FailingRemovals = ({ troubles }: { troubles: TroubleView[] }): JSX.Element
 }
 
 /** Everything that keeps deletions from happening. */
-export const Blocks = ({ failingBackends = [], stops, freezes, troubles, expiryPaused }: StatusView): JSX.Element => (
+export const Blocks = ({ failingBackends, stops, freezes, troubles, expiryPaused }: StatusView): JSX.Element => (
   <>
     {[...Map.groupBy(failingBackends, ({ scope, project, backend, work }) => `${work} ${scope ?? `${project}/${backend}`}`).values()].map(
       (backends) => (

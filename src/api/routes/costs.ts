@@ -48,12 +48,8 @@ export const row = closed({
 export const machine = closed({
   kind: machineKind,
   name: text({ description: 'Resolves to this machine: the slug of a live lease, if no other machine has had it, or else an id.' }),
-  title: Type.Optional(
-    text({
-      description: 'Its slug or box name, which may mean another machine by now. Older coordinators send neither this nor `endedBy`.',
-    }),
-  ),
-  endedBy: Type.Optional(text()),
+  title: text({ description: 'Its slug or box name, which may mean another machine by now.' }),
+  endedBy: text(),
   forecast: may(described(ref(Forecast), 'From the records alone, whereas `explain` also reads the provider.')),
   project: text(),
   owner: textOrNull(),

@@ -16,13 +16,8 @@ export const keeping = Type.Object({
   name: text(),
   members: Type.Array(text(), { description: 'Each existing member, as `KIND NATIVE-ID`.' }),
   signs: Type.Array(sign),
-  remaining: Type.Optional(
-    Type.Array(sign, {
-      description:
-        'If a single resource was named: the signs of the others, which stay in force. Older coordinators send neither this nor `deletes`.',
-    }),
-  ),
-  deletes: Type.Optional(Type.Array(text(), { description: 'What a discard deletes, once no remaining sign keeps the group.' })),
+  remaining: Type.Array(sign, { description: 'If a single resource was named: the signs of the others, which stay in force.' }),
+  deletes: Type.Array(text(), { description: 'What a discard deletes, once no remaining sign keeps the group.' }),
   fingerprint: text({ description: 'Identifies exactly these members and signs.' }),
   isOrphan: Type.Boolean({
     description: 'A sweep deletes the group, in `delete` mode and after a quarantine. Otherwise its removal does, at once.',

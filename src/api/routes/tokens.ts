@@ -61,7 +61,7 @@ export const tokenRoutes = (app: Api, { context, forgetTokens }: Wiring): void =
         tags,
         params: byId,
         querystring: nothing,
-        response: answers({ 200: answer('The revoked token.', { token: ref(Token), liveLeases: may(liveLeases) }) }),
+        response: answers({ 200: answer('The revoked token.', { token: ref(Token), liveLeases }) }),
       },
     },
     async (request) => {

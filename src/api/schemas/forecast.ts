@@ -6,6 +6,8 @@ import { component, described, may, oneOf, orNull, text, textOrNull, time, timeO
 const codes = (values: readonly string[]): string => `${[...new Set(values)].map((code) => `\`${code}\``).join(', ')}. More may be added.`
 const list = (description: string) => Type.Array(text(), { description })
 
+export const steps = Type.Array(Type.Object({ command: textOrNull(), text: text() }))
+
 const block = Type.Object({
   kind: text({ description: codes(blockKinds) }),
   id: textOrNull({ description: 'The plan that needs approval, or the sweep mode.' }),
@@ -42,7 +44,7 @@ export const Forecast = component(
     remaining: list('If the machine is gone: the resources that the forecast is about.'),
     stays: list('Members of the group that outlast every end.'),
     readAt: timeOrNull({ description: 'When the provider was read, if the forecast depends on an earlier read.' }),
-    next: Type.Array(Type.Object({ command: textOrNull(), text: text() })),
+    next: steps,
   },
   'What will end a resource if nobody acts and nothing fails.',
 )

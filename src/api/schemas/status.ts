@@ -117,7 +117,7 @@ export const failingBackend = Type.Object({
   project: text(),
   backend: text(),
   scope: textOrNull({ description: 'Null if its account was never read.' }),
-  work: may(described(oneOf(['creates', 'reads']), 'What is failing. Older coordinators omit it, and report only reads.')),
+  work: described(oneOf(['creates', 'reads']), 'What is failing.'),
   error: text(),
   since: time({ description: 'The first of its consecutive failures.' }),
 })
@@ -132,16 +132,14 @@ export const Status = component(
     expiryPaused: textOrNull(),
     freezes: Type.Array(ref(Freeze)),
     stops: Type.Array(ref(Stop), { description: 'The scopes in which removals are stopped because this database may be a copy.' }),
-    notCounted: Type.Optional(
-      textOrNull({ description: 'Which machines `running` lacks after a restore; null if none. Older coordinators omit it.' }),
-    ),
-    untracked: may(whole({ description: 'How many untracked resources the last sweeps saw. `running` lacks them.' })),
+    notCounted: textOrNull({ description: 'Which machines `running` lacks after a restore; null if none.' }),
+    untracked: whole({ description: 'How many untracked resources the last sweeps saw. `running` lacks them.' }),
     circuits: Type.Array(ref(Circuit), {
       description: 'Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while.',
     }),
-    failingBackends: may(
-      Type.Array(failingBackend, { description: 'Backends whose creates or reads keep failing, with one entry for each of the two.' }),
-    ),
+    failingBackends: Type.Array(failingBackend, {
+      description: 'Backends whose creates or reads keep failing, with one entry for each of the two.',
+    }),
     budgets: Type.Array(ref(Budget), { description: 'Only accounts limited by a setting or by their provider.' }),
     waiting: described(
       Type.Object({ creates: whole(), removals: whole(), sweeps: whole() }),

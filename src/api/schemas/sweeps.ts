@@ -3,7 +3,7 @@ import { Type, type Static } from 'typebox'
 import { findingCodes, type FindingCode } from '../../model/codes.ts'
 import { blockKinds } from '../../model/explain/forecast.ts'
 import type { ExplanationNodeView } from '../../model/wire/index.ts'
-import { Forecast } from './forecast.ts'
+import { Forecast, steps } from './forecast.ts'
 import {
   closed,
   flag,
@@ -187,9 +187,10 @@ export const Explanation = component(
     project: textOrNull(),
     verdict: text(),
     reason: textOrNull({ description: "The reason code of a sweep's verdict." }),
-    why: may(text({ description: 'The reason for the verdict, in words. Older coordinators do not send it.' })),
+    why: text({ description: 'The reason for the verdict, in words.' }),
     at: time({ description: "When this explanation was generated, by the database's clock." }),
     forecast: may(described(ref(Forecast), 'Missing for subjects that are never deleted, such as a sweep.')),
+    next: may(described(steps, 'The next steps of a subject that has no forecast.')),
     files: may(text({ description: "What becomes of the box's files and its services' data, in words." })),
     tree: Node,
     heldBack: Type.Array(ref(HeldBack)),

@@ -1,6 +1,5 @@
 # shellcheck shell=sh
-# Finds the folder of the detached command. $1 and $2 are its two possible places. If the box has a volume for it, the folder is $3, and
-# the place has a link to it, for clients up to version 0.6.
+# Finds the folder of the detached command. $1 and $2 are its two possible places. If the box has a volume for it, the folder is $3.
 . ../../lib/remote/box-state.sh
 _lh_place=$1 _lh_stored=$3
 [ -d "$1" ] || { [ ! -d "$2" ] && [ -w "${1%/*}" ]; } || _lh_place=$2

@@ -10,7 +10,7 @@ export interface Overwritten {
   kind: keyof typeof prefixes
 }
 
-/** The list has each archive, followed by its files. Versions up to 0.8 take the other kinds for archives without files. */
+/** The list has each archive, followed by its files. */
 const prefixes = { file: './', later: '+', deletion: '-' }
 const kinds = ['file', 'later', 'deletion'] as const
 

@@ -35,9 +35,10 @@ true
 ) || exit ${busyStatus}
 _lh_delete_job() { rm -rf \${_lh_stored:+"$_lh_stored"} "$_lh_place"; }
 _lh_make_job() {
+  _lh_job=$_lh_stored
+  [ -n "$_lh_job" ] && mkdir -p -m 700 "$_lh_job" 2> /dev/null && return
   _lh_job=$_lh_place
-  [ -n "$_lh_stored" ] && mkdir -p -m 700 "$_lh_stored" 2> /dev/null || { mkdir -m 700 "$_lh_job"; return; }
-  ln -s "$_lh_stored" "$_lh_job" 2> /dev/null || _lh_job=$_lh_stored
+  mkdir -m 700 "$_lh_job"
 }
 _lh_delete_job && _lh_make_job && (
   pwd -P | cat > "$_lh_job/folder" && cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began &&

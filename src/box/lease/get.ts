@@ -36,9 +36,7 @@ export const claimedLease = async (
   const here = known.filter((claim) => claim.coordinator === client.url)
   // Another address may be another replica of the same database.
   const [claim, ...more] = here.length > 0 ? here : known.filter((one) => !isDirectClaim(one))
-  // Older coordinators do not say.
-  const { newestLeaseID = claim?.leaseID } = error.answer
-  if (claim === undefined || more.length > 0 || claim.leaseID !== newestLeaseID) throw unknown
+  if (claim === undefined || more.length > 0 || claim.leaseID !== error.answer['newestLeaseID']) throw unknown
   const { lease } = await client.get<{ lease: LeaseView }>(leasePath(claim.leaseID), { ...patiently, signal }).catch((second: unknown) => {
     throw second instanceof ApiError && second.status === 404 && here.length === 0 ? unknown : second
   })
@@ -71,9 +69,7 @@ export const getLeaseToStop = async (
     for (const warning of warnings) warn(warning)
     return lease
   } catch (error) {
-    // An older coordinator refuses the query.
-    const isRefused = error instanceof ApiError && error.code === 'bad_request'
-    return isRefused ? getLease(client, identifier, claims) : claimedLease(error, client, identifier, claims)
+    return claimedLease(error, client, identifier, claims)
   }
 }
 
@@ -82,15 +78,14 @@ export const isGone = (lease: LeaseView): boolean =>
   (hasEnded(lease) || lease.cleanup.state !== 'none') && lease.releaseDeletesServer !== false && lease.cleanup.state !== 'held'
 
 /**
- * Has the provider check the box without renewing the lease. An older coordinator or a read-only token leaves the stored state.
+ * Has the provider check the box without renewing the lease. A read-only token leaves the stored state.
  * @returns also whether the lease's `accessWarning` is the provider's answer, and not a failure to ask it
  */
 export const askProvider = async (client: Client, given: LeaseView): Promise<{ lease: LeaseView; answered: boolean }> => {
   try {
     const { refresh } = await client.get<AccessAnswer>(`${leasePath(given.id)}/access`, { query: { refresh: 'true' } })
     const lease = await getLease(client, given.id)
-    // Older coordinators send no code.
-    return { lease, answered: refresh === undefined ? !lease.accessWarning?.startsWith('failed to refresh') : refresh === 'answered' }
+    return { lease, answered: refresh === 'answered' }
   } catch {
     return { lease: given, answered: false }
   }

@@ -1,5 +1,5 @@
 /** Reports a command to the coordinator's event feed. Its arguments and output are never sent. */
-import { ApiError, messageOf } from '../../client/errors.ts'
+import { messageOf } from '../../client/errors.ts'
 import { leasePath } from '../../client/leases.ts'
 import type { RunReport } from '../../model/wire/runs.ts'
 import type { BoxContext } from '../context.ts'
@@ -17,8 +17,6 @@ export const recordRun = async ({ client, reporter }: BoxContext, leaseID: strin
     await client.call('POST', `${leasePath(leaseID)}/runs`, { body, deadlineMs: 3000 })
     return true
   } catch (error) {
-    // An older coordinator has no such route.
-    if (error instanceof ApiError && error.status === 404) return true
     reporter.warn(`the command was not recorded as an event: ${messageOf(error)}`)
     return false
   }

@@ -1,7 +1,6 @@
 /** Checks on one leased box what cleanup depends on: its timer, crash recovery's lookup, and a sweep's verdict. */
 import { leasePath } from '../../box/lease/get.ts'
 import { runScript } from '../../box/script.ts'
-import { ApiError } from '../../client/errors.ts'
 import type { LeaseHandle } from '../../leasing/handle.ts'
 import { failed, ok, skipped } from '../../model/backend-test/checks.ts'
 import { concernsAccess, isObstacle, obstaclesOf, spreadMs } from '../../model/backend-test/failures.ts'
@@ -20,25 +19,11 @@ const guestMs = { armed: 60_000, moved: 300_000 }
 const localMs = 30_000
 const pollMs = 5000
 
-const tooOld = 'the coordinator is too old for this check'
-const withoutRoute: BackendChecks = {
-  lookup: skipped(`${tooOld}, so a crash may leave a machine that recovery cannot find; upgrade it`),
-  sweep: skipped(`${tooOld}, so sweeps may spare orphans; upgrade it`),
-  timer: { state: 'unreported', detail: tooOld },
-  isMovable: true,
-  mayLag: false,
-}
-
 const modeOf = ({ holder }: LeaseHandle): LeaseMode => (holder.direct ? 'direct' : 'coordinator')
 
-const askEngine = async ({ holder, lease }: LeaseHandle, signal: AbortSignal): Promise<BackendChecks> => {
+const askEngine = ({ holder, lease }: LeaseHandle, signal: AbortSignal): Promise<BackendChecks> => {
   const request = { query: { project: lease.project, lease: lease.id }, signal, deadlineMs: 120_000 }
-  try {
-    return await holder.client.get<BackendChecks>(`/v1/backends/${segment(lease.backend)}/checks`, request)
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return withoutRoute
-    throw error
-  }
+  return holder.client.get<BackendChecks>(`/v1/backends/${segment(lease.backend)}/checks`, request)
 }
 
 interface TimerWait {

@@ -38,7 +38,7 @@ export const withMachineOptions = (command: Command): Command =>
     .option('--spot', 'use spot capacity, which the provider can terminate at any time')
     .option('--on-demand', "use on-demand capacity, even if the backend's default is spot")
 
-/** Empty without machine options, so that older coordinators accept the request. */
+/** Empty without machine options. */
 export const machineRequest = (flags: Flags): { machine?: MachineSpec } => {
   if (flags['spot'] && flags['onDemand']) throw usageError('--spot cannot be combined with --on-demand: choose one')
   const machine = normaliseMachine({ ...flags, diskGB: flags['disk'] } as MachineSpec)

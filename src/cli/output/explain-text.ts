@@ -1,10 +1,10 @@
 /** An explanation as text: the result, the reason and one next step; with --verbose also the other steps and the evidence. */
-import { advice, stepLine, type Step } from '../../model/explain/next-step.ts'
+import { stepLine } from '../../model/explain/next-step.ts'
 import type { ExplanationNodeView, ExplanationView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import { labelled, printable, readableTimes } from './text.ts'
 
-/** The sources of the nodes that carry the short answer. */
+/** These nodes repeat the answer. Only a coordinator of 0.9 sends `result` and `then`. */
 const isAnswer = ({ source }: ExplanationNodeView): boolean => source === 'result' || source === 'then' || source === 'next'
 
 const evidenceRows = (node: ExplanationNodeView, indent: string): ExplanationNodeView[] => [
@@ -14,21 +14,13 @@ const evidenceRows = (node: ExplanationNodeView, indent: string): ExplanationNod
 
 const mostBlockers = 3
 
-/** A coordinator without forecasts sends a step as `COMMAND  # PURPOSE`. */
-const legacyStep = (line: string): Step => {
-  const [command = '', text] = line.split('  # ')
-  return text === undefined ? advice(line) : { command, text }
-}
-
 export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: ExplanationView, verbose: boolean): string => {
   const { key, subject, verdict, reason, forecast, tree, heldBack, change, at } = view
-  const factsFrom = (source: string): string[] => tree.children.filter((node) => node.source === source).map((node) => node.fact)
-  // Without a forecast, the answer is only in the tree.
-  const sentences = forecast?.summary ?? [...factsFrom('result'), ...factsFrom('then')]
-  const next = forecast?.next ?? factsFrom('next').map(legacyStep)
+  const sentences = forecast?.summary ?? []
+  const next = forecast?.next ?? view.next ?? []
   const blockers = heldBack.map(({ what, until }) => (until === null ? what : `${what} until ${until}`))
   const more = verbose ? 0 : blockers.splice(mostBlockers).length
-  const why = view.why === undefined ? tree.fact : `${view.why} [${reason ?? verdict}]`
+  const why = `${view.why} [${reason ?? verdict}]`
   // The steps for an orphan's label are alternatives, so all of them are shown.
   const steps = verbose || reason === 'protected.keep' || reason === 'protected.expiry' ? next : next.slice(0, 1)
   const fields = [

@@ -1,32 +1,19 @@
 /** The findings that need manual review, shown after a sweep whatever its outcome. */
 import { counted } from '../../lib/counted.ts'
-import { needsManualReview } from '../../model/reports/disposition.ts'
 import type { FindingView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
-import { ApiError, type Client } from '../support/http.ts'
+import type { Client } from '../support/http.ts'
 import { dismissedCount, reviewCount } from './sweep-text.ts'
 import { relative } from './text.ts'
 
 const most = 500
 
-const readForReview = async (client: Client): Promise<FindingView[]> => {
-  const read = async (filter: { disposition?: 'review' }): Promise<FindingView[]> =>
-    (await client.get<{ findings: FindingView[] }>('/v1/findings', { query: { state: 'open', limit: most, ...filter } })).findings
-  try {
-    return await read({ disposition: 'review' })
-  } catch (error) {
-    // An older coordinator refuses the filter.
-    if (!(error instanceof ApiError) || error.status !== 400) throw error
-    const open = await read({})
-    return open.filter(({ code, disposition }) => (disposition === undefined ? needsManualReview.has(code) : disposition === 'review'))
-  }
-}
-
 /**
  * The findings of the swept backends and those without a backend, such as a stopped removal or a copied database. Most recently seen first.
  */
 export const findingsForPerson = async (client: Client, sweeps: readonly SweepView[]): Promise<FindingView[]> => {
-  const findings = await readForReview(client)
+  const query = { state: 'open', disposition: 'review', limit: most }
+  const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query })
   // A sweep that deletes nothing lists its orphans in a table of their own.
   const concerns = (one: FindingView, { project, backend, mode }: SweepView): boolean =>
     one.project === project && (one.backend ?? backend) === backend && (one.code !== 'orphan' || mode === 'delete')

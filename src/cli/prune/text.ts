@@ -23,9 +23,6 @@ const axisStyle = (value: string): Style | null => {
   return ['degraded', 'missing', 'detected', 'failed'].includes(value) ? 'red' : 'yellow'
 }
 
-/** Coordinators of earlier versions report no rollout. */
-const rolloutIn = (one: Partial<ApplicationView>): ApplicationView['rollout'] | undefined => one.rollout
-
 const degradedReasons = (one: ApplicationView): string[] =>
   one.releases.flatMap((each) => (each.health === 'degraded' && each.healthReason) || [])
 
@@ -44,7 +41,7 @@ const firstWord = (one: ApplicationView): string | null => {
   const notes = one.releases.flatMap((release) => release.notes.map(({ code, text }) => ({ code, text: `${release.release}: ${text}` })))
   const note = degradedReasons(one)[0] ?? notes.find(({ code }) => code !== 'warning')?.text
   if (note !== undefined) return note
-  if (rolloutIn(one)?.state === 'failed') return one.rollout.why
+  if (one.rollout.state === 'failed') return one.rollout.why
   const [dropped] = one.releases.flatMap((release) => release.orphaned)
   if (dropped !== undefined) return `${dropped.kind} ${dropped.name} is no longer declared: "leasehold swarm explain ${dropped.name}"`
   return one.drift === 'detected' ? `drift detected: "leasehold swarm plan ${one.name}"` : (notes[0]?.text ?? null)
@@ -59,7 +56,7 @@ export const applicationColumns = (nowMs: number): Column<ApplicationView>[] => 
   { title: 'RELEASES', cell: (one) => one.releases.length, align: 'right' },
   { title: 'COMMIT', cell: (one) => one.commit?.slice(0, 12) },
   { title: 'PLANNED', cell: (one) => relative(one.plannedAt, nowMs) },
-  { title: 'ROLLOUT', cell: (one) => rolloutIn(one)?.state, style: (one) => axisStyle(rolloutIn(one)?.state ?? '') },
+  { title: 'ROLLOUT', cell: (one) => one.rollout.state, style: (one) => axisStyle(one.rollout.state) },
   { title: 'NOTE', cell: firstWord },
 ]
 
@@ -191,8 +188,8 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
     ['sync', one.waitsForPerson ? `${one.sync}; waiting for "leasehold swarm apply ${one.name}"` : one.sync],
     ['health', healthText(one)],
     ['drift', one.drift],
-    ['rollout', [rolloutIn(one)?.state, rolloutIn(one)?.why].filter(Boolean).join(': ') || null],
-    ['volume prune', policy.pruneVolumes && !policy.disposable ? volumeWait(one.name, rolloutIn(one)?.services ?? []) : null],
+    ['rollout', [one.rollout.state, one.rollout.why].filter(Boolean).join(': ') || null],
+    ['volume prune', policy.pruneVolumes && !policy.disposable ? volumeWait(one.name, one.rollout.services) : null],
     ['swarm', `${swarmText(one.swarm)}${one.clusterId === null ? '' : ` (${one.clusterId})`}`],
     [
       'source',

@@ -1,6 +1,6 @@
 /** A suggested command needs the flags with which the user chose the mode, the coordinator and the files, or it would go elsewhere. */
 import { shellWord } from '../../lib/shell-variables.ts'
-import { stepText, type Step } from '../../model/explain/next-step.ts'
+import type { Step } from '../../model/explain/next-step.ts'
 import type { ExplanationView } from '../../model/wire/index.ts'
 
 export interface AdviceFlags {
@@ -27,13 +27,10 @@ const flagsFor = (command: string, { direct, url, data, config }: AdviceFlags): 
 }
 
 export const withAdvisedSteps = (view: ExplanationView, flags: AdviceFlags): ExplanationView => {
-  const { forecast, tree, at } = view
+  const { forecast } = view
   if (forecast === undefined) return view
   const advised = ({ command, text }: Step): Step => ({ command: command && command + flagsFor(command, flags), text })
-  const next = forecast.next.map(advised)
-  const others = tree.children.filter(({ source }) => source !== 'next')
-  const nodes = next.map((step) => ({ fact: stepText(step), source: 'next', at, children: [] }))
-  return { ...view, forecast: { ...forecast, next }, tree: { ...tree, children: [...others, ...nodes] } }
+  return { ...view, forecast: { ...forecast, next: forecast.next.map(advised) } }
 }
 
 /** The flags belong before the box's command, and before a second program. */

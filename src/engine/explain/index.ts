@@ -6,7 +6,7 @@
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { forecastOf } from '../../model/explain/forecast.ts'
 import { type Contents, filesText, forecastView } from '../../model/explain/forecast-text.ts'
-import { changeText, stepText, type Step } from '../../model/explain/next-step.ts'
+import { changeText, stepText } from '../../model/explain/next-step.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -42,17 +42,13 @@ const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
   children: one.children.map(nodeView),
 })
 
-/** For clients that know no `forecast`: its first sentence as `result`, the others as `then`, and each step as `next`. */
-const answerNodes = (summary: readonly string[], next: readonly Step[], now: number): ExplanationNode[] => [
-  ...summary.map((text, index) => node(index === 0 ? 'result' : 'then', now, text)),
-  ...next.map((one) => node('next', now, stepText(one))),
-]
-
 export const explanationView = (key: string, explained: Explained, now: number): ExplanationView => {
   const { tree, outlook } = explained
   const future = outlook && forecastOf(outlook)
   const forecast = future && forecastView(future, now)
   const next = forecast?.next ?? explained.next ?? []
+  // The CLI of 0.9 reads the steps of a subject without a forecast from the tree.
+  const stepNodes = forecast ? [] : next.map((one) => node('next', now, stepText(one)))
   const files = future && filesText(future, explained.contents ?? 'files')
   return {
     key,
@@ -63,9 +59,9 @@ export const explanationView = (key: string, explained: Explained, now: number):
     reason: explained.reason,
     why: tree.why ?? tree.fact,
     at: iso(now),
-    ...(forecast ? { forecast } : {}),
+    ...(forecast ? { forecast } : { next: next.map(({ command, text }) => ({ command, text })) }),
     ...(files ? { files } : {}),
-    tree: nodeView({ ...tree, children: [...tree.children, ...answerNodes(forecast?.summary ?? [], next, now)] }),
+    tree: nodeView({ ...tree, children: [...tree.children, ...stepNodes] }),
     heldBack: explained.heldBack.map(({ what, until, kind }) => ({ what, until: isoOrNull(until), ...(kind && { kind }) })),
     change: changeText(next),
   }

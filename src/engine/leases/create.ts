@@ -19,9 +19,6 @@ import { compactedByLease } from '../../store/compacted.ts'
 import { appendEvents } from '../../store/events.ts'
 import { createRequest, leaseById, claimCreateRequest, liveLeases, type LeaseRow } from '../../store/leases.ts'
 import type { ProjectRow } from '../../store/projects.ts'
-import { olderReplicaRefusal } from '../../model/settings/replica.ts'
-import { runningReplicas } from '../../store/replicas.ts'
-import { lockMs } from '../pipeline/index.ts'
 import { takeSlug } from '../../store/slugs.ts'
 import type { Tx } from '../../store/store.ts'
 import { ownerNameOf } from '../../store/owner-names.ts'
@@ -271,13 +268,6 @@ const requireMayKeep = (request: Normalised, project: ProjectRow | undefined): v
   if (request.keep && project?.allow_retain === 0) throw new LeaseholdError('forbidden', retainRefusal(request.project, 'omit --keep'))
 }
 
-const requireCurrentReplicas = async ({ store }: EngineContext, asked: Parameters<typeof olderReplicaRefusal>[0]): Promise<void> => {
-  const since = (await store.now()) - lockMs
-  const live = (await store.read(runningReplicas)).filter(({ alive_at: aliveAt }) => aliveAt >= since)
-  const refusal = olderReplicaRefusal(asked, live)
-  if (refusal !== null) throw new LeaseholdError('backend_unavailable', refusal)
-}
-
 const create = async (
   context: EngineContext,
   actor: Actor,
@@ -297,8 +287,6 @@ const create = async (
   const wantedId = (input.leaseID as LeaseId | undefined) ?? null
   const place = await placeFor(context, actor, asked, input)
   requireAllowed(context, actor, place.backend, asked.machine, asked.labels, asked.services)
-  if (context.store.dialect === 'postgresql' && providerOf(context, place.backend.provider).isEngine)
-    await requireCurrentReplicas(context, asked)
   const { sshPublicKey: _unused, ...keyless } = input
   const usesSsh = providerOf(context, place.backend.provider).ssh === true
   const request = usesSsh || asked.sshKey === null ? asked : normalise(asked.project, keyless)

@@ -1,4 +1,4 @@
-/** Schedules sweeps for backends. This is a periodic task, so that it also finds backends that older replicas created. */
+/** Schedules sweeps for backends. This is a periodic task, so that it also finds backends that another replica created. */
 import type { EngineContext } from '../context.ts'
 import { errorText } from '../../lib/redact.ts'
 import { nextDue } from '../../model/sweep/index.ts'

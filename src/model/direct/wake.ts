@@ -24,7 +24,7 @@ export const wakeAdvice = 'To start it again, repeat your run in its work tree, 
 
 export type WakeRequest = Pick<MovingFacts, 'ttlSeconds' | 'idleSeconds' | 'keep' | 'state'>
 
-/** The TTL grows with the box's age. With a separate time of waking, a heartbeat of version 0.4 would delete the running box. */
+/** A TTL counts from the box's creation, so the box's age is added to the requested TTL. */
 export const wokenFacts = ({ createdAt, ttlSeconds }: Clocks, request: WakeRequest, nowMs: number): MovingFacts => ({
   ...request,
   createdAt,

@@ -33,7 +33,7 @@ export const stepLine = ({ command, text }: Step): string =>
 
 export const noAction = advice('No action is needed.')
 
-/** The steps as one text, for clients that know no `forecast`. */
+/** The steps as one text, for an explanation's `change`. */
 export const changeText = (steps: readonly Step[]): string =>
   (steps.length > 0 ? steps : [noAction])
     .map(({ command, text }) => (command === null ? text.replace(/\.$/, '') : `${text}: ${command}`))

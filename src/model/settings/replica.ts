@@ -17,7 +17,7 @@ export const disagreements = (replicas: readonly { name: string; settings: Repli
     return sides.length > 1 ? [`${key} is ${sides.join(' and ')}`] : []
   })
 
-/** A replica publishes each backend that it can serve as one of its settings, which replicas of older versions ignore. */
+/** A replica publishes each backend that it can serve as one of its settings. */
 const servesPrefix = 'serves.'
 
 export const withServed = (settings: ReplicaSettings, backends: readonly string[]): ReplicaSettings => ({
@@ -31,16 +31,3 @@ export const servedBy = (settings: ReplicaSettings): string[] =>
 /** A backend that no replica serves is not skipped, so that its failures are still retried and reported. */
 export const leftToOthers = (own: readonly string[], others: readonly (readonly string[])[]): string[] =>
   [...new Set(others.flat())].filter((id) => !own.includes(id))
-
-const newKeys = new Set(['services', 'user', 'workdir'])
-
-/** Versions before 0.4 ignore a box's services, user and working folder, and any replica may create the box. Null if none would. */
-export const olderReplicaRefusal = (
-  asked: { services?: object | undefined; machine: { user?: string; workdir?: string } },
-  replicas: readonly { host: string; version: string }[],
-): string | null => {
-  const [field] = Object.entries({ services: asked.services, ...asked.machine }).find(([key, value]) => newKeys.has(key) && value) ?? []
-  const older = replicas.find(({ version }) => /^0\.[0-3]\./.test(version))
-  if (field === undefined || older === undefined) return null
-  return `${field}: the replica on ${older.host} runs version ${older.version}, which would create the box without that; upgrade it first`
-}

@@ -70,9 +70,9 @@ export interface MachineView {
   kind: MachineKind
   /** Resolves to this machine: the slug of a live lease, if no other machine has had it, or else an id. */
   name: string
-  /** Its slug or box name, which may mean another machine by now. Older coordinators send neither this nor `endedBy`. */
-  title?: string
-  endedBy?: string
+  /** Its slug or box name, which may mean another machine by now. */
+  title: string
+  endedBy: string
   /** From the records alone, whereas `explain` also reads the provider. */
   forecast?: ForecastView
   project: string

@@ -16,13 +16,10 @@ export interface KeepingView {
   /** Each existing member, as `KIND NATIVE-ID`. */
   members: string[]
   signs: SignView[]
-  /**
-   * If a single resource was named: the signs of the others, which stay in force. Older coordinators send neither this nor
-   * `deletes`.
-   */
-  remaining?: SignView[]
+  /** If a single resource was named: the signs of the others, which stay in force. */
+  remaining: SignView[]
   /** What a discard deletes, once no remaining sign keeps the group. */
-  deletes?: string[]
+  deletes: string[]
   /** Identifies exactly these members and signs. */
   fingerprint: string
   /** A sweep deletes the group, in `delete` mode and after a quarantine. Otherwise its removal does, at once. */

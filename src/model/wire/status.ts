@@ -126,8 +126,8 @@ export interface FailingBackendView {
   backend: string
   /** Null if its account was never read. */
   scope: string | null
-  /** What is failing. Older coordinators omit it, and report only reads. */
-  work?: 'creates' | 'reads'
+  /** What is failing. */
+  work: 'creates' | 'reads'
   error: string
   /** The first of its consecutive failures. */
   since: string
@@ -145,14 +145,14 @@ export interface StatusView {
   freezes: FreezeView[]
   /** The scopes in which removals are stopped because this database may be a copy. */
   stops: StopView[]
-  /** Which machines `running` lacks after a restore; null if none. Older coordinators omit it. */
-  notCounted?: string | null
+  /** Which machines `running` lacks after a restore; null if none. */
+  notCounted: string | null
   /** How many untracked resources the last sweeps saw. `running` lacks them. */
-  untracked?: number
+  untracked: number
   /** Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while. */
   circuits: CircuitView[]
   /** Backends whose creates or reads keep failing, with one entry for each of the two. */
-  failingBackends?: FailingBackendView[]
+  failingBackends: FailingBackendView[]
   /** Only accounts limited by a setting or by their provider. */
   budgets: BudgetView[]
   /** How many creates, removals and sweeps wait for them. */

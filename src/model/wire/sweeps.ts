@@ -188,12 +188,14 @@ export interface ExplanationView {
   verdict: string
   /** The reason code of a sweep's verdict. */
   reason: string | null
-  /** The reason for the verdict, in words. Older coordinators do not send it. */
-  why?: string
+  /** The reason for the verdict, in words. */
+  why: string
   /** When this explanation was generated, by the database's clock. */
   at: string
   /** Missing for subjects that are never deleted, such as a sweep. */
   forecast?: ForecastView
+  /** The next steps of a subject that has no forecast. */
+  next?: { command: string | null; text: string }[]
   /** What becomes of the box's files and its services' data, in words. */
   files?: string
   /** A fact with its source, its time and its supporting evidence as nested nodes. */

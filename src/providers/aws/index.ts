@@ -4,7 +4,6 @@ import { tooManyLabels } from '../cloud/backend-tags.ts'
 import { CloudError, isFailure } from '../cloud/errors.ts'
 import { choicesOf, keptTypes } from '../cloud/machines.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
-import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { createSignIn, type Account, type Transport } from './client.ts'
 import { defaultTiming, defaultTypes, fallbackRegion, formerTypes, parseAwsConfig, tagRules, type AwsConfig } from './config.ts'
@@ -70,13 +69,13 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
     writesLabels: true,
     countsRequests: true,
 
-    parseConfig: (given) => withoutDefaults(configOf(given)),
+    parseConfig: (given) => ({ ...configOf(given) }),
     async completeConfig(given, context) {
       const config = configOf(given)
       const located = { ...config, regions: config.regions.length > 0 ? config.regions : [await defaultRegion(config)] }
       const account = await open(located, context, 'fresh')
       await checkRegions(account, located.regions, context)
-      return withoutDefaults({ ...located, account: account.id })
+      return { ...located, account: account.id }
     },
     accountSetting: 'account',
     keptSettings: (stored) => ({ account: stored['account'], ...keptTypes(stored, formerTypes) }),

@@ -4,7 +4,6 @@ import { isFailure } from '../cloud/errors.ts'
 import { choicesOf, keptTypes } from '../cloud/machines.ts'
 import { allPages } from '../cloud/pages.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
-import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { connect, listPages, type Arm } from './client.ts'
 import {
@@ -112,15 +111,15 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     totalQuota,
     countsRequests: true,
 
-    parseConfig: (given) => withoutDefaults(configOf(given)),
+    parseConfig: (given) => ({ ...configOf(given) }),
     async completeConfig(given, context) {
       const config = { ...configOf(given), subscription: subscriptionOf(configOf(given)) ?? (await onlySubscription(open(given, context))) }
       await identify(open(config, context))
       await checkRegions(open(config, context))
-      if (config.types.join() !== defaultTypes.join()) return withoutDefaults(config)
+      if (config.types.join() !== defaultTypes.join()) return config
       // The sizes need an optional permission. Without them, a lease falls back through the list.
       const types = await usableTypesFirst(open(config, hurried(context))).catch(() => config.types)
-      return withoutDefaults({ ...config, types })
+      return { ...config, types }
     },
     keptSettings(stored) {
       const { types } = configOf(stored)

@@ -88,12 +88,6 @@ export const readSettings = (provider: string, config: unknown): SettingsReader 
   }
 }
 
-/** The settings to store. Those that older versions reject are left out while they have these defaults, so that a rolling upgrade works. */
-export const withoutDefaults = (config: object, defaults: Record<string, unknown> = {}): Record<string, unknown> => {
-  const omitted: Record<string, unknown> = { tags: {}, ownerTag: true, ...defaults }
-  return Object.fromEntries(Object.entries(config).filter(([key, value]) => JSON.stringify(value) !== JSON.stringify(omitted[key])))
-}
-
-/** For newer settings without a default, which are likewise left out while they are not set. */
+/** For settings without a default, which are not stored while they are not set. */
 export const ifSet = <T extends object>(settings: T): { [Key in keyof T]?: NonNullable<T[Key]> } =>
   Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== null)) as never

@@ -1,7 +1,6 @@
 /** Daytona sandboxes. Importing this module loads no SDK and contacts nothing; the first call for a backend does. */
 import { oneMember } from '../../model/removal/topology.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
-import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { createRefresh } from './access.ts'
 import { connect, type Daytona, describeKey } from './client.ts'
@@ -33,7 +32,7 @@ export const createDaytonaProvider = (): Provider => {
     writesLabels: true,
     countsRequests: true,
 
-    parseConfig: (given) => withoutDefaults(configOf(given)),
+    parseConfig: (given) => ({ ...configOf(given) }),
     locationsOf: (given) => configOf(given).regions,
     async scope(given, context) {
       const { scope, send } = await open(given, context)

@@ -2,7 +2,6 @@
 import type { ScopeId } from '../../model/ids.ts'
 import { choicesOf } from '../cloud/machines.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
-import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { connect, type Gcp } from './client.ts'
 import { defaultTiming, fallbackRegion, parseGcpConfig, regionOf, regionsOf, zoneFormat } from './config.ts'
@@ -39,7 +38,7 @@ export const createGcpProvider = (): Provider => {
     const project = config.project ?? (await clientOf(given).defaultProject())
     const regions = config.regions.length > 0 ? config.regions : [process.env['CLOUDSDK_COMPUTE_REGION'] || fallbackRegion]
     const located = { ...config, project, regions }
-    return withoutDefaults({ ...located, knownZones: await checkedZones(clientOf(located), context) })
+    return { ...located, knownZones: await checkedZones(clientOf(located), context) }
   }
   const projects = new Map<Gcp, { id: string; until: number }>()
   /** Google never reuses a project id. */
@@ -66,7 +65,7 @@ export const createGcpProvider = (): Provider => {
     writesLabels: true,
     countsRequests: true,
 
-    parseConfig: (given) => withoutDefaults(configOf(given)),
+    parseConfig: (given) => ({ ...configOf(given) }),
     completeConfig,
     locationsOf: (given) => regionsOf(configOf(given)),
     async scope(given, context) {

@@ -1,7 +1,6 @@
 /** Hetzner Cloud. Importing this module contacts nothing; the first call for a backend does. */
 import { outboundFetch } from '../cloud/outbound.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
-import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { addLabels, manualRemoval, refreshAccess, relabel, removeResource } from './change.ts'
 import type { Transport } from './client.ts'
@@ -32,7 +31,7 @@ export const createHetznerProvider = (transport: Transport = outboundFetch): Pro
     countsRequests: true,
     accountBurst,
 
-    parseConfig: (given) => withoutDefaults(configOf(given)),
+    parseConfig: (given) => ({ ...configOf(given) }),
     async completeConfig(given, context) {
       await checkRegions((await open(given, context)).api, context)
       return given

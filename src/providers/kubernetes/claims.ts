@@ -47,7 +47,7 @@ export const claimReader = (cluster: Cluster): ClaimReader => {
     const volumes = pod.metadata.deletionTimestamp ? [] : ephemeralVolumes(pod)
     const claims = await Promise.all(volumes.map((volume) => read(pod, volume)))
     const dependents = claims.filter((one) => one !== 'denied').flat()
-    // The Role of version 0.2 lacks the permission, and its pods must still be deleted.
+    // A pod must still be deleted if the Role lacks this permission.
     const unchecked = `the claims of ${pod.metadata.name} were not checked for keep labels: grant "get ${claimsResource}"`
     return claims.includes('denied') ? { dependents, unchecked } : { dependents }
   }

@@ -4,7 +4,6 @@ import { collect } from '../../lib/remote/marks.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import { hasCode, isFailure } from '../cloud/errors.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
-import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { connect, type Cluster } from './client.ts'
 import { defaultTiming, labelProblem, location, parseKubernetesConfig, type KubernetesConfig } from './config.ts'
@@ -43,7 +42,7 @@ export const createKubernetesProvider = (): Provider => {
     writesLabels: true,
     countsRequests: true,
 
-    parseConfig: (given) => withoutDefaults(configOf(given), { podOverlay: null }),
+    parseConfig: (given) => ({ ...configOf(given) }),
     async completeConfig(given, call) {
       const cluster = open(given, call)
       await cluster.identify()

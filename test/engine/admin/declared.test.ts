@@ -26,6 +26,31 @@ describe('the settings', () => {
   ])('%# refuse a bad entry', (parse, given, message) => expect(() => parse(JSON.stringify(given))).toThrow(message))
 })
 
+eachStore('a declared backend whose stored settings differ in form', (open) => {
+  const parseConfig = ({ ownerTag = true }) => {
+    if (typeof ownerTag !== 'boolean') throw new Error('ownerTag must be true or false')
+    return { ownerTag }
+  }
+
+  it.each([
+    ['is not updated if they only omit a default', {}, {}, {}],
+    ['is updated if the declaration changes that default', {}, { ownerTag: false }, { ownerTag: false }],
+    ['is updated if they are invalid', { ownerTag: 'maybe' }, {}, { ownerTag: true }],
+  ])('%s', async (_, stored, config, expected) => {
+    const provider = { ...scriptedProvider(), parseConfig, timingOf: () => ({}) }
+    const { context } = await manualEngine(await open(), provider)
+    await context.store.write(({ db }) =>
+      db
+        .updateTable('backends')
+        .set({ config: JSON.stringify(stored) })
+        .execute(),
+    )
+    await createDeclarations(context, [{ project: 'default', name: 'local', provider: provider.name, config }], [])()
+    const row = await context.store.read(({ db }) => db.selectFrom('backends').select('config').executeTakeFirstOrThrow())
+    expect([JSON.parse(row.config), context.unapplied.size]).toEqual([expected, 0])
+  })
+})
+
 eachStore('declared backends and fleets', (open) => {
   const setUp = async () => {
     const provider = scriptedProvider()

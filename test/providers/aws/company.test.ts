@@ -147,8 +147,6 @@ withAws('AWS in a company account', () => {
     const stored = (await listBackends(engine, root)).map((one) => one.config)
     expect([stored.map((one) => one.types), engine.unapplied.size]).toEqual([[former, types], 0])
     expect(w.provider.machineChoices(config).types).toEqual(expect.arrayContaining(former))
-    // Replicas of the previous version reject keys that they do not know.
-    expect(Object.keys(stored[0]).filter((key) => /^(tags|ownerTag|kmsKey|instanceProfile|connectById)$/.test(key))).toEqual([])
   })
 
   it('warns of a keep label when a backend is added', async () => {

@@ -45,10 +45,6 @@ it('lets the overlay allow evictions', () => {
   expect(provider.parseConfig({ podOverlay })).toMatchObject({ podOverlay })
 })
 
-it('stores no setting that an older version rejects', () => {
-  expect(Object.keys(provider.parseConfig({})).filter((key) => /tag|overlay/i.test(key))).toEqual([])
-})
-
 it('accepts one port as a number', () => {
   expect(provider.parseConfig({ ports: 8080, types: '0.5cpu-1gb' })).toMatchObject({ ports: ['8080'], types: ['0.5cpu-1gb'] })
 })

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest'
-import { needsSshKey } from '../../../src/client/create.ts'
-import { ApiError } from '../../../src/client/errors.ts'
+import { asksForSshKey } from '../../../src/model/provision/machine.ts'
 import { createFleet } from '../../../src/engine/admin/index.ts'
 import { accessTo, createHeartbeat, releaseLease } from '../../../src/engine/leases/index.ts'
 import type { CreateRequest } from '../../../src/providers/contract.ts'
@@ -55,13 +54,11 @@ eachStore('access to an SSH box', (open) => {
     },
   )
 
-  it('marks a missing key with a detail, which the CLI recognizes as it does the message of an older coordinator', async () => {
+  it('marks a missing key with a detail, and a malformed key without it', async () => {
     const { one } = await overSsh()
-    const asks = (answer: object) => needsSshKey(new ApiError(400, { error: 'bad_request', message: 'reworded', ...answer }))
     const [missing, malformed] = [await request(one).catch((e) => e), await request(one, { sshPublicKey: 'x' }).catch((e) => e)]
     expect(missing).toMatchObject({ code: 'bad_request', status: 400, details: { missingField: 'sshPublicKey' } })
-    expect([asks(missing.details), asks({ message: missing.message })]).toEqual([true, true])
-    expect(asks({ ...malformed.details, message: malformed.message })).toBe(false)
+    expect([asksForSshKey(missing.details), asksForSshKey(malformed.details)]).toEqual([true, false])
   })
 
   it('compares the key on a replay, but only where it is used', async () => {

@@ -30,9 +30,7 @@ const addSecondDisk = (one: Case, id: string) => {
   one.cloud.attach({ member: disk.id, target: id, onEnd: 'keep' })
 }
 const resultOf = async (one: Case, key: string) =>
-  (await explainKey(one.engine.context, root, key, new AbortController().signal)).tree.children
-    .flatMap(({ source, fact }) => (source === 'result' || source === 'then' ? [fact] : []))
-    .join(' ')
+  (await explainKey(one.engine.context, root, key, new AbortController().signal)).forecast.summary.join(' ')
 
 eachStore('the backstop of a machine whose deletion fails', (open) => {
   const start = cloudCases(open)

@@ -14,7 +14,7 @@ import { Badge, Empty, Load, Notice, Page, Table, Time, type Columns, type Order
 const pageSize = 50
 
 export const machineColumns: Columns<MachineView> = {
-  Machine: ({ subject, name, title = name, cloudID }) => (
+  Machine: ({ subject, name, title, cloudID }) => (
     <>
       <a href={linkOfTarget(subject) ?? undefined}>{title}</a>
       {title !== name && <small class="muted mono">{name}</small>}
@@ -76,7 +76,7 @@ export const Machines = (): JSX.Element => {
       {loaded.data?.warnings?.map((text) => (
         <Notice tone="warn">{sentence(text)}</Notice>
       ))}
-      <NotCounted untracked={loaded.data?.untracked ?? 0} />
+      <NotCounted notCounted={null} untracked={loaded.data?.untracked ?? 0} />
       <section class="card">
         <header class="filters">
           <Search name="search" label="Search machines" hint="Search by name, owner or cloud id" />

@@ -113,7 +113,7 @@ const NeedsReview = (): JSX.Element => {
   )
 }
 
-const MachineLink = ({ subject, name, title = name, kind, forecast }: MachineView): JSX.Element => {
+const MachineLink = ({ subject, title, kind, forecast }: MachineView): JSX.Element => {
   const state = withBlock(machineKinds[kind], forecast)
   return (
     <>

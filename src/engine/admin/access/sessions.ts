@@ -41,7 +41,7 @@ const issue = async (tx: Tx, kind: SessionsTable['kind'], token: TokenRow, role:
 
 /**
  * The read-only link and session of a person are rows of `oidc_sessions` under these keys. A lookup by the plain hash misses them, so
- * neither can approve a login or create a link, and an older replica refuses them instead of granting the person's full role.
+ * neither can approve a login or create a link.
  */
 const linkKey = (hash: string): string => `link:${hash}`
 const readerKey = (hash: string): string => `reader:${hash}`

@@ -72,8 +72,7 @@ export const providerNamed = (context: EngineContext, name: string): UntimedProv
 }
 
 /**
- * Validates the settings that every backend has, such as prices. `onMissingMember` is stored only when it or the provider's default is set,
- * because older versions reject the key.
+ * Validates the settings that every backend has, such as prices. `onMissingMember` is stored only when it or the provider's default is set.
  * @throws LeaseholdError bad_request
  */
 export const engineConfig = (provider: UntimedProvider, config: Config): Config => {

@@ -11,6 +11,7 @@ import { findBackend } from '../../../store/backends.ts'
 import { fleetById, fleetId } from '../../../store/fleets.ts'
 import { machineOf } from '../../../store/instances.ts'
 import { findProject } from '../../../store/projects.ts'
+import type { UntimedProvider } from '../../backends/timing.ts'
 import type { EngineContext } from '../../context.ts'
 import { updateBackend } from './update.ts'
 import { addBackend, providerNamed, storedConfig } from './backends.ts'
@@ -29,6 +30,15 @@ const applyProject = async (context: EngineContext, { name, monthlyCap: cap, ...
   return (stored ? driftOf(context, stored) : []).map((drift) => `project "${name}": ${drift}; applied the declared value`)
 }
 
+/** A stored configuration may omit a default, which is no change. An invalid one stays as it is, so that the declaration can fix it. */
+const withDefaults = (provider: UntimedProvider, stored: Config): Config => {
+  try {
+    return { ...provider.parseConfig(stored), ...stored }
+  } catch {
+    return stored
+  }
+}
+
 /** @returns warnings */
 const applyBackend = async (context: EngineContext, declared: DeclaredBackend): Promise<string[]> => {
   const { project, name, provider, config = {} } = declared
@@ -43,7 +53,7 @@ const applyBackend = async (context: EngineContext, declared: DeclaredBackend): 
   if (stored.provider !== provider)
     throw new Error(`it uses provider ${stored.provider}, which cannot change; declare it under another name`)
   const [before, own] = [JSON.parse(stored.config) as Config, providerNamed(context, provider)]
-  const changes = changedKeys(before, await storedConfig(own, { ...own.keptSettings?.(before), ...config }))
+  const changes = changedKeys(withDefaults(own, before), await storedConfig(own, { ...own.keptSettings?.(before), ...config }))
   const movesDefault = declared.default !== undefined && declared.default !== (stored.is_default === 1)
   if (Object.keys(changes).length === 0 && !movesDefault) return []
   const { warnings = [] } = await updateBackend(context, actor, name, { config: changes, ...(movesDefault ? asDefault : {}) }, project)

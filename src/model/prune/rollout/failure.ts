@@ -3,8 +3,7 @@ import type { Rollout } from './types.ts'
 
 interface RolloutFacts {
   health: Health
-  /** Coordinators of earlier versions report none. */
-  rollout?: Pick<Rollout, 'state' | 'why'> & { workedAt: number | string | null }
+  rollout: Pick<Rollout, 'state' | 'why'> & { workedAt: number | string | null }
 }
 
 /**
@@ -12,7 +11,7 @@ interface RolloutFacts {
  * counts as a recovery only if the commit has worked before.
  */
 export const rolloutFailure = ({ health, rollout }: RolloutFacts): string | null => {
-  if (rollout?.state !== 'failed') return null
+  if (rollout.state !== 'failed') return null
   const hasRecovered = health === 'healthy' && rollout.workedAt !== null
   return hasRecovered ? null : rollout.why
 }

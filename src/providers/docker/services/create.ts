@@ -50,7 +50,7 @@ const bodyOf = (wanted: WantedService, { container, part, labels, config }: Besi
       NetworkMode: `container:${container}`,
       PidMode: `container:${container}`,
       Mounts: [
-        // This ties the service to its box. Version 0.3, which knows no services, then keeps the box instead of leaving them behind.
+        // This ties the service to its box: the Engine cannot delete the box's volume while the service exists.
         { Type: 'volume', Source: part, Target: '/.leasehold-work', ReadOnly: true, VolumeOptions: { NoCopy: true } },
         ...dataFolders(image).map((Target, at) => ({ Type: 'volume', Source: volumes[at], Target })),
       ],
