@@ -65,7 +65,6 @@ const partlyRelease = [
   'test/cli/{any-name,long-job,running-job}.test.ts',
   'test/house/readme.test.ts',
   'test/prune/oracle.test.ts',
-  'test/compat/requests.test.ts',
   'test/deploy/files.test.ts',
   'test/library/{boxes,returns}.test.ts',
   'test/providers/docker/services.test.ts',
