@@ -14,7 +14,7 @@ const root = join(import.meta.dirname, '..')
 const [dist, dir] = [join(root, 'dist'), join(root, 'dist/bundle')]
 
 /** Dependencies that commands load often. All others stay external. */
-const inlined = ['commander', 'kysely', 'typebox', 'yaml']
+const inlined = ['@exodus/bytes', 'commander', 'kysely', 'tar/core', 'typebox', 'yaml']
 
 const engine = ['leasing/direct/open.js', ...providerNames.map((name) => `providers/${name}/index.js`)]
 const transports = ['providers/process/enter.js', 'providers/ssh/enter.js']
@@ -65,7 +65,7 @@ const plugins: Plugin[] = [
   },
 ]
 
-const external = (id: string): boolean => !/^[./]/.test(id) && !isBuiltin(id) && !inlined.includes(id.split('/')[0] ?? '')
+const external = (id: string): boolean => !/^[./]/.test(id) && !isBuiltin(id) && !inlined.some((name) => `${id}/`.startsWith(`${name}/`))
 
 // In each of these two bundles, a provider package shares its classes and its registry with the program.
 const provider = join(dist, 'plugin/index.js')
@@ -128,7 +128,7 @@ await build({
 })
 
 const licence = (dependency: string): string => {
-  const folder = join(root, 'node_modules', dependency)
+  const folder = join(root, 'node_modules', dependency.replace(/\/core$/, ''))
   const file = readdirSync(folder).find((one) => /^licen[cs]e/i.test(one))
   if (file === undefined) throw new Error(`${dependency} has no licence file, so it cannot be bundled`)
   return `${dependency}\n\n${readFileSync(join(folder, file), 'utf8')}`

@@ -2,13 +2,14 @@
  * The HTTP API. A handler parses, calls one function of the engine, and renders; schemas validate, and make `/openapi.json`.
  * Not in here: listening, TLS, and what is behind the engine's functions.
  */
+import { isUtf8 } from 'node:buffer'
 import { fastify, type FastifyRequest } from 'fastify'
 import { requireFull, type Actor } from '../engine/actor.ts'
 import { sessionPrefix } from '../engine/admin/access/sessions.ts'
 import type { EngineContext, Log } from '../engine/context.ts'
 import { openOutbox, type Outbox } from '../engine/notify/outbox.ts'
 import { hex } from '../lib/ids.ts'
-import { decodeText, oddSpaceNote } from '../lib/text.ts'
+import { oddSpaceNote } from '../lib/text.ts'
 import { LeaseholdError } from '../model/errors.ts'
 import { nestsDeeperThan } from '../model/nesting.ts'
 import type { Api, EngineState, PruneDoor, SchemaTypes, Wiring } from './app.ts'
@@ -160,8 +161,8 @@ const addBodies = (app: Api): void => {
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('application/json', { parseAs: 'buffer', bodyLimit: largestBody }, (request, body, done) => {
     const refuse = (problem: string): void => done(new LeaseholdError('bad_request', `the body ${problem}`))
-    const text = decodeText(body as Buffer)
-    if (text === null) return refuse('is not valid UTF-8')
+    if (!isUtf8(body as Buffer)) return refuse('is not valid UTF-8')
+    const text = new TextDecoder().decode(body as Buffer)
     if (text === '') return done(null, undefined)
     void parseJson(request, text, (error, value) => {
       if (error !== null) return refuse(`is not valid JSON${oddSpaceNote(text)}`)

@@ -79,7 +79,7 @@ export const define = (command: Command, cli: Cli): void => {
     throw error
   })
   act(command, async (flags, ...words) => {
-    const defaulted = await applyRepoFile(cli, 'run', withEnvFiles(flags, cli), words).catch(ownFailure)
+    const defaulted = await applyRepoFile(cli, 'run', await withEnvFiles(flags, cli), words).catch(ownFailure)
     cli.exitCode = await run(cli, defaulted, 'run')
   })
 }

@@ -23,6 +23,10 @@ export const define = (command: Command, cli: Cli): void => {
   examples(command, 'ssh brave-otter', 'ssh brave-otter -- tail -f build.log')
   command.addHelpText('after', '\nExits like "leasehold run". The lease is not released.')
   act(command, async (flags, id = '', ...words) => {
-    cli.exitCode = await run(cli, { flags: { ...withEnvFiles(flags, cli), id }, words: words.length > 0 ? words : shell }, 'inspect')
+    cli.exitCode = await run(
+      cli,
+      { flags: { ...(await withEnvFiles(flags, cli)), id }, words: words.length > 0 ? words : shell },
+      'inspect',
+    )
   })
 }

@@ -1,22 +1,7 @@
 /** Text as editors and shells save it. */
 
-/** UTF-16 is recognized by its byte order mark, or by the zero byte of a leading ASCII character. */
-const encodingOf = ([first, second]: Uint8Array): string => {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
-  return (first === 0xfe && second === 0xff) || first === 0 ? 'utf-16be' : 'utf-8'
-}
-
-/** Decodes UTF-8 or UTF-16 and drops the byte order mark. Null for any other encoding. */
-export const decodeText = (bytes: Uint8Array): string | null => {
-  const encoding = encodingOf(bytes)
-  try {
-    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes)
-    // UTF-32 decodes as UTF-16 with NUL characters.
-    return encoding !== 'utf-8' && text.includes('\0') ? null : text
-  } catch {
-    return null
-  }
-}
+/** Whether `decodeText` misread this part of a file, because the file has another encoding. */
+export const isMisdecoded = (text: string): boolean => text.includes('\0') || text.includes('\uFFFD')
 
 /** A regular expression class of the Unicode spaces that look like an ordinary space, or are invisible. */
 export const oddSpace = '[\\u00a0\\u2000-\\u200b\\u202f\\u205f\\u2060\\u3000\\ufeff]'

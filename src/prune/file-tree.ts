@@ -31,5 +31,3 @@ export const memoryTree = (name: string, files: ReadonlyMap<string, Uint8Array>)
   },
   list: async (folder) => listAmong(files.keys(), folder),
 })
-
-export { decodeText as textOf } from '../lib/text.ts'

@@ -1,11 +1,12 @@
 /** Loads the app set from a file, a folder that another process publishes to, or a repository. */
 import { createHash } from 'node:crypto'
 import { basename, dirname } from 'node:path'
+import { decodeText } from '../lib/decode-text.ts'
 import { readAppSet, type AppSet } from '../model/prune/app-set.ts'
 import { faultOf, inOrder, type Fault } from '../model/prune/fault.ts'
 import { readReleaseFile, type ReleaseEntry } from '../model/prune/release-file.ts'
 import type { Document } from '../model/prune/document.ts'
-import { textOf, type FileTree } from './file-tree.ts'
+import type { FileTree } from './file-tree.ts'
 import { folderTree } from './folder-tree.ts'
 import type { Repository } from './git/repository.ts'
 import type { Loaded } from './last-good.ts'
@@ -46,9 +47,7 @@ type DocumentResult = { ok: true; document: Document; digest: string } | { ok: f
 const readDocument = async (tree: FileTree, path: string, called: string): Promise<DocumentResult> => {
   const file = await tree.read(path)
   if (!file.ok) return { ok: false, faults: [faultOf(called, file.message)] }
-  const text = textOf(file.bytes)
-  if (text === null) return { ok: false, faults: [faultOf(called, 'the file is not valid UTF-8 or UTF-16')] }
-  const parsed = await loadYaml(called, text)
+  const parsed = await loadYaml(called, decodeText(file.bytes))
   return parsed.ok ? { ok: true, document: parsed.document, digest: createHash('sha256').update(file.bytes).digest('hex') } : parsed
 }
 

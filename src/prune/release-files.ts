@@ -1,4 +1,5 @@
 /** Reads the files of one release from its tree, and decrypts those that may be encrypted. Each failure adds a fault. */
+import { decodeText } from '../lib/decode-text.ts'
 import { parseEnvFile, type EnvLine } from '../model/prune/compose/env-file.ts'
 import { isSopsFile, sopsFormat } from '../model/prune/compose/sops.ts'
 import { isMap, type Document, type Json } from '../model/prune/document.ts'
@@ -6,7 +7,7 @@ import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts
 import type { ReleaseEntry } from '../model/prune/release-file.ts'
 import { folderOf, joinPath } from '../model/prune/repository-path.ts'
 import { addPlaceholder, type Placeholders } from '../model/prune/swarm/encrypted.ts'
-import { textOf, type FileResult, type FileTree } from './file-tree.ts'
+import type { FileResult, FileTree } from './file-tree.ts'
 import type { Decrypt } from './sops.ts'
 import { loadYaml } from './yaml.ts'
 import { isSpent, spend, type YamlBudget } from './yaml-limits.ts'
@@ -50,7 +51,7 @@ const readFile = async (
   if (path === null) return fail(`the path points outside the ${from.chartFiles ? 'chart' : 'repository'}`)
   const file = await (from.chartFiles?.(role, path) ?? from.tree.read(path))
   if (!file.ok) return fail(file.message)
-  const text = textOf(file.bytes) ?? ''
+  const text = decodeText(file.bytes)
   // Any number of services can reference one file. YAML is counted when it is parsed.
   if (role !== 'compose' && role !== 'values') spend(from.budget, role === 'env' ? text.split(/\r\n?|\n/).length : 0, file.bytes.length)
   if (text.startsWith('version https://git-lfs.github.com/spec/'))
@@ -72,12 +73,6 @@ export const readReferenced = (from: Reading, role: Role, file: string, spot: Sp
     spot,
     base: from.chartFiles ? "the chart's directory" : 'the directory of the first Compose file',
   })
-
-const decode = ({ faults }: Reading, { path, bytes }: File): string | null => {
-  const text = textOf(bytes)
-  if (text === null) faults.push(faultOf(path, 'the file is not valid UTF-8 or UTF-16'))
-  return text
-}
 
 /** SOPS can leave chosen keys unencrypted; those may be used anywhere. */
 const conceal = <T extends Json>(from: Reading, name: string, value: T, stored: Json | undefined): T | string => {
@@ -102,8 +97,8 @@ export const readDocuments = async (from: Reading, role: 'compose' | 'values'): 
   for (const [index, path] of from.release[role].entries()) {
     const spot = from.releaseFile.spotOf(['releases', from.release.index, role, index])
     const file = await readFile(from, role, path, { as: path, spot, base: "this file's directory" })
-    const text = file && decode(from, file)
-    if (file === null || text === null) continue
+    if (file === null) continue
+    const text = decodeText(file.bytes)
     if (file.encrypted !== null) {
       const document = await encryptedValues(from, file, text)
       if (document) documents.push(document)
@@ -121,13 +116,13 @@ export const readDocuments = async (from: Reading, role: 'compose' | 'values'): 
 
 export const readEnvFile = async (from: Reading, name: string, spot: Spot): Promise<readonly EnvLine[]> => {
   const file = await readReferenced(from, 'env', name, spot)
-  const text = file && decode(from, file)
-  if (file === null || text === null) return []
+  if (file === null) return []
+  const text = decodeText(file.bytes)
   const { path, encrypted } = file
   if (text === encrypted && sopsFormat(path, text) === 'binary') return []
   const parsed = parseEnvFile(text)
   if (!parsed.ok) {
-    from.faults.push(faultAt({ file: path, line: parsed.line, column: 1 }, parsed.message, 'Write one NAME=value per line'))
+    from.faults.push(faultAt({ file: path, line: parsed.line, column: 1 }, parsed.message, parsed.fix ?? 'Write one NAME=value per line'))
     return []
   }
   if (encrypted === null) return parsed.lines

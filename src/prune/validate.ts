@@ -1,6 +1,7 @@
 /** Validates application files without a Swarm, a network or a coordinator, for CI before a merge. */
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, relative } from 'node:path'
+import { decodeText } from '../lib/decode-text.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { readAppSet, type Application } from '../model/prune/app-set.ts'
 import { asReleaseFile } from '../model/prune/chart/source.ts'
@@ -10,7 +11,7 @@ import { readReleaseFile } from '../model/prune/release-file.ts'
 import { specProblems } from '../model/prune/swarm/rules.ts'
 import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
 import { createHelm, type Helm } from './chart/helm.ts'
-import { textOf, type FileTree } from './file-tree.ts'
+import type { FileTree } from './file-tree.ts'
 import { folderTree } from './folder-tree.ts'
 import { renderReleases } from './render-releases.ts'
 import { parseYaml } from './yaml.ts'
@@ -56,9 +57,8 @@ export const validateFile = async (path: string, from: string, searchPath?: stri
     ...more,
   })
   const file = await tree.read(inside)
-  const text = file.ok ? textOf(file.bytes) : null
-  if (text === null) return report(null, [faultOf(inside, file.ok ? 'the file is not valid UTF-8 or UTF-16' : file.message)])
-  const parsed = parseYaml(inside, text)
+  if (!file.ok) return report(null, [faultOf(inside, file.message)])
+  const parsed = parseYaml(inside, decodeText(file.bytes))
   if (!parsed.ok) return report(null, parsed.faults)
   const { document } = parsed
   const has = (key: string): boolean => isMap(document.value) && key in document.value

@@ -3,7 +3,7 @@
  * merges), but is strict: one document, no duplicate keys, no tags, and limits on size, depth and aliases.
  */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, type Pair, type Scalar, type Tags } from 'yaml'
-import { oddSpace, oddSpaceIn } from '../lib/text.ts'
+import { isMisdecoded, oddSpace, oddSpaceIn } from '../lib/text.ts'
 import type { Document, Json, JsonMap, Path } from '../model/prune/document.ts'
 import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts'
 import {
@@ -54,6 +54,7 @@ function* parseSteps(file: string, source: string, scalars: Scalars = 'strict', 
       ],
     }
   }
+  if (source.includes('\0')) return { ok: false, faults: [faultOf(file, 'the file has a NUL character', 'Save it as UTF-8')] }
   if (opensTooMuch(source)) return { ok: false, faults: [faultOf(file, `the file is ${tooDeep}`)] }
   try {
     spend(budget, 0, source.length)
@@ -202,6 +203,7 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
   } else if (isScalar(node)) {
     keepText(node, to.scalars === 'settings' && isBackendConfig(path) ? 'compose' : to.scalars)
     checkSpaces(node, path, to)
+    checkEncoding(node, to)
     const problem = to.scalars === 'chart' ? chartNumberProblem(node) : scalarProblem(node)
     if (problem) to.faults.push(faultAt(to.spot(startOf(node)), problem.message, problem.fix))
     else if (
@@ -219,6 +221,12 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
       )
   }
   if (anchor) to.anchors.set(anchor, { values: values - to.budget.values, characters: characters - to.budget.characters })
+}
+
+/** An escape such as `\uFFFD` is only in the value, and a comment after `|` only in the file's text. Both are allowed. */
+const checkEncoding = (node: Scalar, to: Walk): void => {
+  if (isMisdecoded(node.source ?? '') && isMisdecoded(to.source.slice(startOf(node), node.range?.[1])))
+    to.faults.push(faultAt(to.spot(startOf(node)), 'the file has an undecodable byte here', 'Save it as UTF-8'))
 }
 
 /** Warns of a Unicode space where YAML syntax has an ordinary one. It is an error where the text cannot be meant as a value. */
@@ -254,6 +262,7 @@ const walkPair = (pair: Pair, path: Path, seen: Set<string>, to: Walk): void => 
   const at = startOf(key)
   if (isAlias(key) || !isScalar(key)) return void to.faults.push(faultAt(to.spot(at), 'a key must be a plain string'))
   if (key.value === '<<' || typeof key.value === 'symbol') return walk(pair.value, [...path, '<<'], to)
+  checkEncoding(key, to)
   keepText(key, to.scalars)
   if (to.scalars === 'chart' && typeof key.value !== 'string') key.value = key.source
   if (key.anchor) to.anchors.set(key.anchor, { values: 1, characters: key.source?.length ?? 0 })

@@ -13,13 +13,14 @@ const config = (content: string | Buffer, environment = {}) => {
   return box.run(['admin', 'config', '--json'], { environment })
 }
 const utf16 = (text: string) => Buffer.from(text, 'utf16le')
+const latin1 = (text: string) => Buffer.from(text, 'latin1')
 const saved: [string, (text: string) => string | Buffer][] = [
   ['CR line ends', (text) => text.replaceAll('\n', '\r')],
   ['CRLF line ends', (text) => text.replaceAll('\n', '\r\n')],
   ['a byte order mark', (text) => `\ufeff${text}`],
   ['UTF-16LE', (text) => utf16(`\ufeff${text}`)],
   ['UTF-16BE', (text) => utf16(`\ufeff${text}`).swap16()],
-  ['UTF-16 without a byte order mark', utf16],
+  ['a Latin-1 comment', (text) => latin1(text.replace('# ', '# é'))],
 ]
 const bomb = (leaf: string, levels: number) =>
   Array.from(
@@ -39,7 +40,6 @@ describe('leasehold.yml', () => {
 
   it.each<(typeof saved)[number]>([
     ...saved,
-    ['a Latin-1 comment', (text) => Buffer.from(text.replace('settings', 'réglages'), 'latin1')],
     ['upper case', (text) => text.replace('warn', 'WARN').replace('7d', '7D')],
     ['weeks', (text) => text.replace('7d', '1w')],
     ['stray whitespace', (text) => text.replace('7500', '" 7500 "').replace('warn', 'warn\u00a0')],
@@ -60,6 +60,8 @@ describe('leasehold.yml', () => {
     ['a no-break space after a key', 'host: a\nport:\u00a07500\nlogLevel: warn\n', ':2: found a no-break space (U+00A0)'],
     ['no-break spaces as indentation', 'swarms:\n\u00a0\u00a0west: ssh://west\n', ':2: found a no-break space (U+00A0)'],
     ['a no-break space before a comment', 'port: 7500\u00a0# web\n', 'contains a no-break space (U+00A0)'],
+    ['UTF-16 without a byte order mark', utf16(clean), 'Save it as UTF-8'],
+    ['a Latin-1 value', latin1('port: 7500\ntoken: canaryé\n'), ':2: the file has an undecodable byte here. Save it as UTF-8'],
     ['a token that looks like an alias', 'token: *canary\n', 'has no anchor'],
     ['a token that looks like a block', 'token: |canary\n', 'block scalar header'],
   ])('is rejected in one line with %s', async (_name, text, cause) => {
@@ -129,6 +131,21 @@ describe('application files', () => {
     const { status, out } = await validate((text) => text.replace(from, to))
     expect(status).not.toBe(0)
     expect(out).toContain('a no-break space (U+00A0)')
+  })
+
+  it.each([
+    ['UTF-16 without a byte order mark', utf16],
+    ['an env file in UTF-16 without one', (text) => (text.startsWith('# env') ? utf16(text) : text)],
+    ['a Latin-1 value', (text) => latin1(text.replace('1.30', 'é'))],
+    ['a Latin-1 key', (text) => latin1(text.replace('    env_file', '    labels: {é: a}\n    env_file'))],
+    ['a Latin-1 value in an env file', (text) => latin1(text.replace('A=1', 'A=é'))],
+  ])('are refused with %s', async (_name, change) => {
+    expect(await validate(change)).toMatchObject({ status: 2, out: expect.stringContaining('Save it as UTF-8') })
+  })
+
+  it('may have U+FFFD as an escape, and a Latin-1 comment before a block', async () => {
+    const labels = '    labels:\n      a: "\\uFFFD"\n      b: | # é\n        c\n    env_file'
+    expect((await validate((text) => latin1(text.replace('    env_file', labels)))).status).toBe(0)
   })
 
   it('may have a no-break space in a value or at the end of a free-form key', async () => {

@@ -74,7 +74,7 @@ it('init translates the workflow that runs the tests, and reads nothing through 
   ])
 })
 
-it.each(['utf8', 'utf16le'])('reads a .env file in %s', (encoding) => {
+it.each(['utf8', 'utf16le'])('reads a .env file in %s', async (encoding) => {
   const lines = [
     '\ufeffexport A=1',
     '  # B=no',
@@ -87,7 +87,21 @@ it.each(['utf8', 'utf16le'])('reads a .env file in %s', (encoding) => {
     '',
   ]
   const { root } = repository({ '.env': Buffer.from(lines.join('\r\n'), encoding) })
-  expect(readEnvFile('.env', root, (text) => expect.fail(text))).toEqual(['A=1', 'C=p#s $x', 'D=a\n"b" 1', 'E=${A}\ntwo', 'F=', 'G=x/1'])
+  expect(await readEnvFile('.env', root, (text) => expect.fail(text))).toEqual([
+    'A=1',
+    'C=p#s $x',
+    'D=a\n"b" 1',
+    'E=${A}\ntwo',
+    'F=',
+    'G=x/1',
+  ])
+})
+
+it('reads a .env file with Latin-1 in comments, and refuses it in a value, as well as UTF-16 without a byte order mark', async () => {
+  const read = (text, encoding) => readEnvFile('.env', repository({ '.env': Buffer.from(text, encoding) }).root, () => {})
+  expect(await read('# é\nA=1 # é\nB="2" # é\n', 'latin1')).toEqual(['A=1', 'B=2'])
+  for (const value of ['é', '"é"', "'é'"]) await expect(read(`A=1\nB=${value}\n`, 'latin1')).rejects.toThrow(/:2: .*save it as UTF-8/)
+  await expect(read('A=1\n', 'utf16le')).rejects.toThrow('save it as UTF-8')
 })
 
 it.each(['LEASEHOLD_TOKEN=canary', 'canary', 'B="canary', 'B=canary${HOME}'])(
@@ -101,16 +115,16 @@ it.each(['LEASEHOLD_TOKEN=canary', 'canary', 'B="canary', 'B=canary${HOME}'])(
 it('refuses a .env file by its size before parsing it, and reads one at the limit', async () => {
   const atLimit = 'A=1\n#'.padEnd(1024 * 1024, 'x')
   const { root, run } = repository({ '.env': atLimit, large: `!${atLimit}` })
-  expect(readEnvFile('.env', root, (text) => expect.fail(text))).toEqual(['A=1'])
+  expect(await readEnvFile('.env', root, (text) => expect.fail(text))).toEqual(['A=1'])
   for (const path of ['large', '/dev/zero']) {
     const { status, err } = await run(['run', '--env-from', path, '--', 'true'])
     expect([status, err]).toEqual([2, expect.stringContaining(`${path}: the file is larger than 1 MiB`)])
   }
 })
 
-it('refuses a small .env file whose references multiply', () => {
+it('refuses a small .env file whose references multiply', async () => {
   const { root } = repository({ '.env': `A=x\n${'A=${A}${A}\n'.repeat(24)}` })
-  expect(() => readEnvFile('.env', root, (text) => expect.fail(text))).toThrow('.env:21: the references expand to more than 1 MiB')
+  await expect(readEnvFile('.env', root, (text) => expect.fail(text))).rejects.toThrow('.env:21: the references expand to more than 1 MiB')
 })
 
 it('answers --env-file with a pointer, and keeps it from Node.js', () => {
@@ -137,10 +151,10 @@ it.each([
   ["'$A'", '$A', 0],
   ['"\\$A"', '$A', 0],
   ['${A}', 'canary', 0],
-])('reads %s in a .env file as %s, with %i warnings', (given, value, count) => {
+])('reads %s in a .env file as %s, with %i warnings', async (given, value, count) => {
   const { root } = repository({ '.env': `A=canary\nB=${given}\n` })
   const warnings = []
-  expect(readEnvFile('.env', root, (text) => warnings.push(text))).toEqual(['A=canary', `B=${value}`])
+  expect(await readEnvFile('.env', root, (text) => warnings.push(text))).toEqual(['A=canary', `B=${value}`])
   expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^(?!.*canary).*\.env:2: a reference to A /)))
 })
 

@@ -6,7 +6,7 @@ import { frameReader } from '../../src/lib/docker/frames.ts'
 import { parseDuration } from '../../src/lib/duration.ts'
 import { parseEnvFile } from '../../src/model/prune/compose/env-file.ts'
 import { substitute } from '../../src/model/prune/interpolate.ts'
-import { tarEntries } from '../../src/providers/docker/tar.ts'
+import { tarEntries, tarOf } from '../../src/providers/docker/tar.ts'
 
 const seeded = { seed: 23, numRuns: 200 }
 const soup = (...words: string[]) => fc.string({ unit: fc.constantFrom(...words), maxLength: 20, size: 'max' })
@@ -118,14 +118,7 @@ describe('Docker frames', () => {
 })
 
 describe('tar', () => {
-  const entry = (path: string, text: string, size = text.length.toString(8)) => {
-    const bytes = Buffer.alloc(512 + Math.ceil(text.length / 512) * 512)
-    bytes.write(path)
-    bytes.write(size, 124, 12)
-    bytes.write('0', 156)
-    bytes.write(text, 512)
-    return bytes
-  }
+  const entry = (path: string, text: string) => tarOf({ [path]: text }).subarray(0, -1024)
   const read = async (bytes: Buffer, size: number) => {
     const entries = []
     for await (const one of tarEntries(Readable.from(chunks(bytes, size)), 600)) if (entries.push(one) > 100) throw new Error('endless')
@@ -145,18 +138,10 @@ describe('tar', () => {
     )
   })
 
-  it('rejects a negative or non-numeric size', async () => {
-    const size = fc.oneof(
-      fc.integer({ min: -5000, max: -1 }).map((one) => one.toString(8)),
-      name,
-    )
-    await fc.assert(
-      fc.asyncProperty(size, (text) =>
-        expect(read(entry('a', '', text), 512))
-          .rejects.toThrow('not a tar archive')
-          .then(() => true),
-      ),
-      seeded,
-    )
+  it('rejects a stream that was cut between entries, or has a damaged header', async () => {
+    const first = entry('a', 'one')
+    await expect(read(first, 512)).rejects.toThrow('truncated')
+    await expect(read(Buffer.concat([first, tarOf({ b: 'two' }).fill('-', 124, 125)]), 512)).rejects.toThrow('not a tar archive')
+    expect(await read(Buffer.concat([first, tarOf({ b: 'two' })]), 512)).toHaveLength(2)
   })
 })

@@ -143,7 +143,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   const unset = forwardedBy(applied).find((one) => cli.io.environment[one] === undefined)
   if (unset !== undefined) throw usageError(`${file} forwards ${unset}, which is not set here: export it, or pass --env ${unset}=VALUE`)
   warnOfReferences(cli, file, applied)
-  const fromFiles = readJobEnvFiles(cli, root, applied)
+  const fromFiles = await readJobEnvFiles(cli, root, applied)
   const { env = {}, sync, run, exclude, install, description: _, ...merged } = layered(applied, given)
   return {
     flags: {

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
+import { decodeText } from '../../lib/decode-text.ts'
 import type { Environment } from '../../box/context.ts'
 import { findIgnoredEnvFiles } from '../../box/tree/ignored-env.ts'
 import { readYamlFile } from '../../leasing/settings/config-file.ts'
@@ -55,7 +56,14 @@ const readerOf = (root: string): ((path: string) => string | null) => {
   const texts = new Map<string, string | null>()
   return (path) => {
     if (!texts.has(path))
-      texts.set(path, statIn(root, path)?.isFile() ? readFileSync(join(root, path), 'utf8').trimStart().replaceAll('\r\n', '\n') : null)
+      texts.set(
+        path,
+        statIn(root, path)?.isFile()
+          ? decodeText(readFileSync(join(root, path)))
+              .trimStart()
+              .replaceAll('\r\n', '\n')
+          : null,
+      )
     return texts.get(path) ?? null
   }
 }

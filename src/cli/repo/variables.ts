@@ -21,15 +21,20 @@ const checkEnvFile = (root: string, path: string): void => {
 }
 
 /** Reads the files of a job's `envFrom`. @returns their entries as for `--env`, and for the approval only their names */
-export const readJobEnvFiles = (cli: Cli, root: string, { envFrom = [] }: RepoOptions): { entries: string[]; files: EnvFile[] } => {
-  const found = envFrom.flatMap((path) => {
+export const readJobEnvFiles = async (
+  cli: Cli,
+  root: string,
+  { envFrom = [] }: RepoOptions,
+): Promise<{ entries: string[]; files: EnvFile[] }> => {
+  const found: { path: string; entries: string[] }[] = []
+  for (const path of envFrom) {
     if (!existsSync(join(root, path))) {
       cli.warn(`envFrom ${path} was not found in ${root}, so the job runs without its variables. Create the file, or copy it there`)
-      return []
+      continue
     }
     checkEnvFile(root, path)
-    return [{ path, entries: readEnvFile(path, root, cli.warn, 'envFrom') }]
-  })
+    found.push({ path, entries: await readEnvFile(path, root, cli.warn, 'envFrom') })
+  }
   return {
     entries: found.flatMap(({ entries }) => entries),
     files: found.map(({ path, entries }) => ({ path, names: Object.keys(variablesOf(entries)).toSorted() })),

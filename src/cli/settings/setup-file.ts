@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
+import { decodeText } from '../../lib/decode-text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 
@@ -13,7 +14,7 @@ export const readSetupFile = (flags: Flags, { io }: Cli): { setup?: string } => 
   if (file === undefined) return {}
   if (Object.hasOwn(flags['set'] ?? {}, 'setup')) throw usageError('--setup-file and --set setup set the same value: use only one')
   try {
-    return { setup: readFileSync(resolve(io.folder, file), 'utf8') }
+    return { setup: decodeText(readFileSync(resolve(io.folder, file))) }
   } catch (error) {
     throw usageError(`cannot read --setup-file: ${messageOf(error)}`)
   }

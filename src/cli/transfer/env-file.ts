@@ -4,7 +4,7 @@
  */
 import { closeSync, openSync, readSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { decodeText } from '../../lib/text.ts'
+import { isMisdecoded } from '../../lib/text.ts'
 import type { Cli } from '../support/cli.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 
@@ -35,10 +35,11 @@ const readBytes = (path: string): Buffer => {
   }
 }
 
-const readText = (path: string, folder: string, option: string): string => {
+const readText = async (path: string, folder: string, option: string): Promise<string> => {
+  const { decodeText } = await import('../../lib/decode-text.ts')
   try {
     const text = decodeText(readBytes(resolve(folder, path)))
-    if (text === null || text.includes('\0')) throw new Error('it is not text; save it as UTF-8')
+    if (text.includes('\0')) throw new Error('it contains a NUL character; save it as UTF-8')
     return text.replaceAll(/\r\n?/g, '\n')
   } catch (error) {
     throw usageError(`${option} cannot read ${path}: ${messageOf(error)}`)
@@ -46,8 +47,8 @@ const readText = (path: string, folder: string, option: string): string => {
 }
 
 /** `${NAME}` is filled in from earlier lines, never from this machine's environment. @returns entries as for `--env` */
-export const readEnvFile = (path: string, folder: string, warn: (text: string) => void, option = '--env-from'): string[] => {
-  const text = readText(path, folder, option)
+export const readEnvFile = async (path: string, folder: string, warn: (text: string) => void, option = '--env-from'): Promise<string[]> => {
+  const text = await readText(path, folder, option)
   const variables = new Map<string, string>()
   let at = 0
   let expandedLength = 0
@@ -87,13 +88,17 @@ export const readEnvFile = (path: string, folder: string, warn: (text: string) =
       refuse(`${name} is one of Leasehold's own settings, which must not reach a box; move it to another file`)
     const [whole, double, single, backtick] = take(quotedValue) ?? take(plainValue) ?? refuse('a quote is not closed, or text follows it')
     const literal = single ?? backtick
-    variables.set(name, literal ?? (double === undefined ? expand(whole.replace(/\s#.*/, '').trim(), {}) : expand(double, escapes)))
+    const value = literal ?? double ?? whole.replace(/\s#.*/, '').trim()
+    if (isMisdecoded(value)) refuse(`the file has an undecodable byte in the value of ${name}; save it as UTF-8`)
+    variables.set(name, literal ?? expand(value, double === undefined ? {} : escapes))
   }
   return Array.from(variables, ([name, value]) => `${name}=${value}`)
 }
 
 /** Moves the files' variables into `env`, before those of `--env`, which win. */
-export const withEnvFiles = <T extends Readonly<Record<string, unknown>>>(flags: T, { io, warn }: Cli): T => {
+export const withEnvFiles = async <T extends Readonly<Record<string, unknown>>>(flags: T, { io, warn }: Cli): Promise<T> => {
   const { envFrom = [], env = [] } = flags as { envFrom?: string[]; env?: string[] }
-  return envFrom.length === 0 ? flags : { ...flags, env: [...envFrom.flatMap((path) => readEnvFile(path, io.folder, warn)), ...env] }
+  if (envFrom.length === 0) return flags
+  const files = await Promise.all(envFrom.map((path) => readEnvFile(path, io.folder, warn)))
+  return { ...flags, env: [...files.flat(), ...env] }
 }

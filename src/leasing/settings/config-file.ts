@@ -2,7 +2,6 @@
 import { createReadStream, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isMapping } from '../../lib/mapping.ts'
-import { decodeText } from '../../lib/text.ts'
 import type { Document } from '../../model/prune/document.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import type { ConfigSources } from '../../model/settings/config.ts'
@@ -39,11 +38,9 @@ export const readYamlFile = async (path: string): Promise<Document | null> => {
   const bytes = await readBytes(path)
   if (bytes === null) return null
   if (bytes.length > mostBytes) return refuse(`${path}: the file is larger than ${mostBytes / 1024} KiB. Check that it is the right one`)
-  // The fallback tolerates comments in a legacy encoding.
-  const text = decodeText(bytes) ?? bytes.toString()
-  if (text.includes('\0')) return refuse(`${path}: the file is not valid UTF-8 or UTF-16`)
   // Imported here so that commands start faster without a file.
-  const { parseYaml } = await import('../../prune/yaml.ts')
+  const [{ decodeText }, { parseYaml }] = await Promise.all([import('../../lib/decode-text.ts'), import('../../prune/yaml.ts')])
+  const text = decodeText(bytes)
   const parsed = parseYaml(path, text, 'settings')
   if (!parsed.ok) {
     const fence = text.split(/\r\n?|\n/).findIndex((one) => one.startsWith('```'))

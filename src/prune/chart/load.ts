@@ -1,12 +1,13 @@
 /** Reads a chart's metadata, default values, schema and templates. Each error adds a fault, and each part that is left out a warning. */
 import { posix } from 'node:path'
+import { decodeText } from '../../lib/decode-text.ts'
 import { scanTemplate, type Template } from '../../model/prune/chart/scan.ts'
 import { outsideReference, type WrapperInput } from '../../model/prune/chart/wrapper.ts'
 import { isSopsFile } from '../../model/prune/compose/sops.ts'
 import { isMap, kindOf, valueAt, type Document, type Json } from '../../model/prune/document.ts'
 import { faultAt, faultOf, type Fault } from '../../model/prune/fault.ts'
 import { blame, text as textAt } from '../../model/prune/reader.ts'
-import { textOf, type FileTree } from '../file-tree.ts'
+import type { FileTree } from '../file-tree.ts'
 import { loadYaml, type Scalars } from '../yaml.ts'
 import type { YamlBudget } from '../yaml-limits.ts'
 import { mostChartBytes, mostChartFiles } from './archive.ts'
@@ -27,9 +28,7 @@ const readText = async (from: Loading, path: string): Promise<Template> => {
   const file = shownPath(from, path)
   const read = await from.tree.read(path)
   if (!read.ok) throw new ChartError(`${file}: ${read.message}`, 'Check the path, and that the file is committed')
-  const text = textOf(read.bytes)
-  if (text === null) throw new ChartError(`${file} is not valid UTF-8 or UTF-16`, 'Save it as UTF-8')
-  return { file, text }
+  return { file, text: decodeText(read.bytes) }
 }
 
 /** No document if the text is empty or invalid. */

@@ -54,7 +54,8 @@ export const createChartRepositories = (options: ChartRepositoriesOptions): Char
   const readIndex = async (repository: string, signal: AbortSignal): Promise<Json> => {
     const url = new URL(`${repository}/index.yaml`)
     const bytes = await download(url, mostIndexMebibytes, options, signal)
-    const parsed = await loadYaml(url.href, bytes.toString(), 'settings')
+    // A damaged character in one chart's description must not block the whole repository.
+    const parsed = await loadYaml(url.href, bytes.toString().replaceAll('\uFFFD', '_'), 'settings')
     if (parsed.ok) return parsed.document.value
     throw new ChartError(parsed.faults.slice(0, 1).map(faultLine).join(), "Check the repository's URL")
   }

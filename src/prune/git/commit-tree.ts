@@ -3,7 +3,7 @@
  * effect on this machine.
  */
 import { folderOf, joinPath } from '../../model/prune/repository-path.ts'
-import { listAmong, mostFileBytes, textOf, type FileTree } from '../file-tree.ts'
+import { listAmong, mostFileBytes, type FileTree } from '../file-tree.ts'
 import type { GitOutcome } from './run.ts'
 
 export interface TreeEntry {
@@ -50,7 +50,7 @@ export const commitTree = (
       if (links >= mostLinks) return refuse('symlink loop')
       const found = entry.bytes > 4096 ? null : await blob(entry.object)
       if (!found?.ok) return refuse(found ? found.message : 'a symlink target is too long')
-      const target = joinPath(folderOf(at), textOf(found.stdout) ?? '\0')
+      const target = joinPath(folderOf(at), found.stdout.toString())
       if (target === null) return refuse('a symlink points outside the repository')
       return await resolve([target, ...parts.slice(length)].join('/'), links + 1)
     }

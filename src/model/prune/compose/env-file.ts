@@ -1,5 +1,5 @@
 /** Parses an `env_file`: one literal `NAME=value` per line. A bare `NAME` takes its value from a values file, and `#` starts a comment. */
-import { oddSpaceIn } from '../../../lib/text.ts'
+import { isMisdecoded, oddSpaceIn } from '../../../lib/text.ts'
 
 export interface EnvLine {
   name: string
@@ -7,17 +7,17 @@ export interface EnvLine {
   value: string | null
 }
 
-export type EnvFileResult = { ok: true; lines: EnvLine[] } | { ok: false; line: number; message: string }
+export type EnvFileResult = { ok: true; lines: EnvLine[] } | { ok: false; line: number; message: string; fix?: string }
 
 /** Errors never quote a value. A lone CR ends a line only in a file without LF; otherwise it is part of the value, as in Docker. */
 export const parseEnvFile = (text: string): EnvFileResult => {
   const lines: EnvLine[] = []
-  for (const [index, raw] of text
-    .replace(/^\uFEFF/, '')
-    .split(text.includes('\n') ? /\r?\n/ : '\r')
-    .entries()) {
+  for (const [index, raw] of text.split(text.includes('\n') ? /\r?\n/ : '\r').entries()) {
     const line = raw.trimStart()
-    if (line === '' || line.startsWith('#')) continue
+    const isComment = line.startsWith('#')
+    if (isComment ? line.includes('\0') : isMisdecoded(line))
+      return { ok: false, line: index + 1, message: 'the file has a NUL character or an undecodable byte', fix: 'Save it as UTF-8' }
+    if (line === '' || isComment) continue
     const equals = line.indexOf('=')
     const name = equals < 0 ? line : line.slice(0, equals)
     if (name === '') return { ok: false, line: index + 1, message: 'missing variable name before "="' }
