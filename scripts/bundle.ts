@@ -1,8 +1,8 @@
 /**
  * Bundles `dist/`, because loading several hundred small modules is most of a short command's time: the command into `dist/command/`, and
- * the library into `dist/bundle/` and `dist/commonjs/`. The unbundled files stay: the package exports them, and some run as programs.
+ * the library into `dist/bundle/` and `dist/commonjs/`. Of the unbundled modules, only the client's stay.
  */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { globSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join, relative } from 'node:path'
 import { build, type ChunkingContext, type CodeSplittingOptions, type Plugin } from 'rolldown'
@@ -12,6 +12,8 @@ import { chunkFormat, forChunkLoader, lazyBuiltIns } from './chunk-format.ts'
 
 const root = join(import.meta.dirname, '..')
 const [dist, dir] = [join(root, 'dist'), join(root, 'dist/bundle')]
+
+const unbundled = globSync('**/*.js', { cwd: dist }).map((name) => join(dist, name))
 
 /** Dependencies that commands load often. All others stay external. */
 const inlined = ['@exodus/bytes', 'commander', 'kysely', 'tar/core', 'typebox', 'yaml']
@@ -126,6 +128,15 @@ await build({
     chunkFileNames: '[name]-[hash].cjs',
   },
 })
+
+const clientModules = new Set<string>()
+await build({
+  input: join(dist, 'client/public.js'),
+  platform: 'node',
+  write: false,
+  plugins: [{ name: 'client-modules', moduleParsed: ({ id }) => void clientModules.add(id) }],
+})
+for (const file of unbundled) if (!clientModules.has(file)) rmSync(file)
 
 const licence = (dependency: string): string => {
   const folder = join(root, 'node_modules', dependency.replace(/\/core$/, ''))

@@ -124,7 +124,7 @@ describe('the documents', () => {
 
   it('link only to packaged files if they are packaged', () => {
     const { files } = JSON.parse(read('package.json')) as { files: string[] }
-    const isPackaged = (path: string): boolean => ['README.md', 'LICENSE', ...files].includes(path.split('/')[0] as string)
+    const isPackaged = (path: string): boolean => ['README.md', 'LICENSE', ...files].some((one) => `${path}/`.startsWith(`${one}/`))
     const links = documents.filter(isPackaged).flatMap((file) => linksIn(file, read(file)))
     expect(links.filter(({ path }) => !isPackaged(path))).toEqual([])
   })

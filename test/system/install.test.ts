@@ -227,8 +227,24 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
       stdout: expect.stringContaining('portz'),
     })
     const files = readdirSync(project('node_modules/leasehold'), { recursive: true, encoding: 'utf8' })
-    expect(files).toEqual(expect.arrayContaining(['dist/providers/docker/enter.js', 'dist/bundle/LICENSES.txt', 'LICENSE']))
+    expect(files).toEqual(expect.arrayContaining(['dist/bundle/LICENSES.txt', 'LICENSE']))
     expect(files.filter((file) => /^(src|test|scripts|dist\/.*(?<!\.d)\.ts)$/.test(file))).toEqual([])
+  })
+
+  it('exports only its entries and package.json, and has no unbundled command', async () => {
+    const load = (name: string) => sh(project(), `"$NODE" -p 'require("leasehold/${name}").version'`, { NODE: process.execPath })
+    expect(await load('package.json')).toBe(`${manifest.version}\n`)
+    await expect(load('dist/cli/main.js')).rejects.toThrow('ERR_PACKAGE_PATH_NOT_EXPORTED')
+    const files = (await sh(project('node_modules/leasehold'), 'find . -name node_modules -prune -o -type f -print')).trim().split('\n')
+    expect(files).not.toContain('./dist/cli/main.js')
+    expect(files.length).toBeLessThan(900)
+  })
+
+  it('serves the dashboard', async () => {
+    const { url } = await serve('dashboard-data')
+    const page = await fetch(url, { headers: { accept: 'text/html' } })
+    const [, script] = /<script[^>]* src="([^"]+)"/.exec(await page.text())
+    expect((await fetch(new URL(script, page.url))).headers.get('content-type')).toContain('javascript')
   })
 
   it('loads the example provider package, which imports leasehold/provider', async () => {
