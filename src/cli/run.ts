@@ -293,7 +293,7 @@ export const ownFailure = (error: unknown): never => {
   throw new CliError(messageOf(error), exitCodes.runFailed)
 }
 
-/** These flags are accepted with `--id` for compatibility. Only a create can mark a lease keep. */
+/** These flags have no effect with `--id`. Only a create can mark a lease keep. */
 const warnOfUnusedFlags = ({ cli, options }: Run, lease: LeaseView): void => {
   const warn = (flag: string, more = ''): void => cli.warn(`${flag} has no effect with --id: lease ${lease.id} is not released${more}`)
   if (options.keep && !lease.keep)

@@ -11,7 +11,9 @@ import { scratchFolder } from '../support/git.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 
 /** Runs a release's CLI in a work tree. */
-const releaseIn = ({ root, environment }, commit) => {
+const releaseIn = ({ root, environment, sql }, commit) => {
+  // The work tree's database is already migrated, and an earlier release must create the box in it.
+  sql('update schema_version set oldest_binary = 0')
   const old = unpackBefore({ commit })
   onTestFinished(() => old.remove())
   return (...words) => promisify(execFile)(old.program, words, { cwd: `${root}/a`, env: environment })
