@@ -107,6 +107,11 @@ export const define = (command: Command, cli: Cli): void => {
           `${cloudID} of lease ${leaseID} has expired and may be billed, but its label ${guessedLabel} may be meant to keep it. ` +
             'If a policy sets that label, list it in sweeps.policyLabels; otherwise ask its owner',
         )
+    for (const { leaseID, cloudID, provider: cloud } of report.decisions.filter((row) => row.heldElsewhere))
+      cli.warn(
+        `${cloudID} of lease ${leaseID} is held without an end by another data folder, and is billed without limit. ` +
+          `Lift the hold or freeze there. If that folder is lost, run "leasehold admin claims adopt ${leaseID} --provider ${cloud}", and then "leasehold stop ${leaseID}"`,
+      )
     if (flags['adoptExpired'] && provider === undefined && report.decisions.length === 0 && (!isScheduled || isNewFolder))
       cli.warn('only the providers used from this machine were checked; name a cloud with --provider')
     if (flags.json) return

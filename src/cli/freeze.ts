@@ -5,7 +5,7 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { holdWarnings } from '../leasing/mode.ts'
+import { reportShortfall, reportUnrestored } from './support/shortfall.ts'
 import { printable, relative } from './output/text.ts'
 
 const listFreezes = async (client: Client): Promise<FreezeView[]> => (await client.get<{ freezes: FreezeView[] }>('/v1/freezes')).freezes
@@ -16,6 +16,7 @@ const lift = async (cli: Cli, flags: Flags): Promise<void> => {
   const options = flags['reason'] === undefined ? {} : { body: { reason: flags['reason'] } }
   const answer = (await client.call<{ freeze?: FreezeView }>('DELETE', `/v1/freezes/${segment(scope)}`, options)).body
   cli.show(flags, answer.freeze ?? answer, () => `Lifted ${scope === '*' ? 'the global freeze' : `the freeze of ${scope}`}.\n`)
+  reportUnrestored(cli, answer.freeze)
 }
 
 export const define = (command: Command, cli: Cli): void => {
@@ -32,16 +33,14 @@ export const define = (command: Command, cli: Cli): void => {
     if (!flags['list'] && !flags['reason']) throw usageError('--reason TEXT is required')
     if (flags['list'] && (flags['reason'] !== undefined || flags['scope'] !== undefined))
       throw usageError('--list cannot be combined with --scope or --reason')
-    const session = await cli.session(flags)
-    const { client } = session
+    const { client } = await cli.session(flags)
     if (!flags['list']) {
       const body = { ...(flags['scope'] === undefined ? {} : { scope: flags['scope'] }), reason: flags['reason'] }
       const scope = typeof flags['scope'] === 'string' ? flags['scope'] : '*'
       // A second freeze replaces the reason. Only the text output points that out.
       const before = flags.json ? undefined : (await listFreezes(client)).find((one) => one.scope === scope)
       const answer = (await client.call<{ freeze?: FreezeView }>('POST', '/v1/freezes', { body })).body
-      for (const warning of holdWarnings(session)) cli.warn(warning)
-      if (answer.freeze?.warning !== undefined) cli.warn(answer.freeze.warning)
+      if (answer.freeze) reportShortfall(cli, answer.freeze, 'freeze')
       const what = scope === '*' ? 'all scopes' : scope
       cli.show(flags, answer.freeze ?? answer, () =>
         before === undefined

@@ -13,8 +13,9 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
-import { holdWarnings, otherModeText } from '../leasing/mode.ts'
+import { otherModeText } from '../leasing/mode.ts'
 import { relative } from './output/text.ts'
+import { reportShortfall, reportUnrestored } from './support/shortfall.ts'
 
 const types = ['resource', 'instance', 'lease', 'project', 'scope'] as const
 
@@ -64,6 +65,7 @@ export const define = (command: Command, cli: Cli): void => {
       const { body } = await client.call<{ hold?: HoldView }>('DELETE', `/v1/holds/${segment(id)}`)
       const text = before?.removedAt ? `Hold ${id} was already removed at ${before.removedAt}.` : `Removed hold ${body.hold?.id ?? id}.`
       showHold(cli, flags, { hold: body.hold ?? body, text, isFirst: at === 0 })
+      reportUnrestored(cli, body.hold)
       if (session.direct && body.hold) await warnOfCleanup(cli, client, body.hold)
     }
   })
@@ -138,8 +140,13 @@ const defineAdd = (command: Command, cli: Cli): void => {
     )
     .option('--type <type>', types.join(', '))
     .option('--reason <text>', 'reason, shown on every blocked deletion (required)')
-    .option('--for <duration>', 'duration (default: until the hold is removed)', wholeSeconds)
+    .option(
+      '--for <duration>',
+      'duration (default: until the hold is removed). With CI set, a direct cloud machine needs one',
+      wholeSeconds,
+    )
   withJson(withConnection(command))
+  command.addHelpText('after', '\nExit codes:\n  1  the hold was recorded, but a machine can be deleted before it ends')
   examples(
     command,
     'hold add brave-otter --reason "evidence for an incident" --for 2h',
@@ -152,14 +159,13 @@ const defineAdd = (command: Command, cli: Cli): void => {
     const holder = holderOf(cli, session, flags)
     for (const [at, target] of (await resolveWholeBranch(holder, name)).entries()) {
       const hold = await addHold(holder, target, flags)
-      if (at === 0) for (const warning of holdWarnings(session)) cli.warn(warning)
       if (at === 0 && hold.targetType === 'lease' && !flags.json)
         cli.say(
           'a hold blocks only deletion: the lease still expires, and commands can still change the box, whereas "cp" reads it untouched',
         )
-      if (hold.warning !== undefined) cli.warn(hold.warning)
       const text = `Added hold ${hold.id} on ${hold.targetType} ${hold.targetID}${hold.until === null ? '' : ` until ${hold.until}`}.`
       showHold(cli, flags, { hold, text, isFirst: at === 0 })
+      reportShortfall(cli, hold, 'hold')
     }
   })
 }

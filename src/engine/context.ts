@@ -12,6 +12,7 @@ import type { Keyring } from './identity/keyring.ts'
 import type { Meter } from './meter.ts'
 import type { Signals } from './pipeline/signals.ts'
 import type { UntimedProvider } from './backends/timing.ts'
+import type { FloorProblem } from '../model/direct/floor.ts'
 
 /** The part of a logger that the engine uses; telemetry is passed in, never imported. */
 export interface Log {
@@ -23,11 +24,22 @@ export interface Log {
 
 export const silentLog: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
+/** The leases under a new hold or freeze. */
+export interface HeldLeases {
+  leaseIDs: readonly string[]
+  /** The id of a hold on a resource, which may be a member that no record names. */
+  resourceHold?: string | undefined
+}
+
 export interface EngineContext {
   /** Set in direct mode, where boxes have a guard instead of a backstop. */
   direct?: true
   /** Only in direct mode: how long after a lease's expiry its guard ends the box, in ms. */
   guardGraceMs?: (leaseId: string) => number
+  /** Only in direct mode: gives cloud machines and pods the deadlines that their holds and freezes ask for. */
+  moveFloors?: (held?: HeldLeases) => Promise<FloorProblem[]>
+  /** Only in direct mode: the data folder ends with its CI job. */
+  isCi?: boolean
   store: Store
   /** Wrapped so that every call counts against its account's budget. */
   providers: ReadonlyMap<string, UntimedProvider>

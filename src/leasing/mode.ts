@@ -63,14 +63,6 @@ export const isEndless = ({ direct }: Pick<Holder, 'direct'>, lease: LeaseView):
 export const isOverdue = (holder: Pick<Holder, 'direct'>, lease: LeaseView): boolean =>
   lease.expired !== undefined || isPastExpiry({ ...lease, isEndless: isEndless(holder, lease) }, Date.now())
 
-/** The limit of a hold or freeze in this mode, if it has one. */
-export const holdWarnings = ({ direct }: Pick<Holder, 'direct'>): string[] =>
-  direct
-    ? [
-        'the guard inside a direct box ignores holds and freezes, and still stops the box when it expires; a work tree\'s Docker box starts again at its next run, and to keep any other box, run "leasehold stop ID --retain"',
-      ]
-    : []
-
 /** The provider of a request that names no backend, while none is the default. */
 export const fallbackProvider = ({ direct }: Pick<Holder, 'direct'>): string | undefined => (direct ? 'process' : undefined)
 

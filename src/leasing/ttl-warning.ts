@@ -18,8 +18,8 @@ const leftMsOf = (handle: Timed): number => Math.round((handle.endsAt() - Date.n
 const ttlWarner = (handle: Timed, renewsBelowSeconds?: number): (() => void) => {
   let warnedOf: number | null = null
   return () => {
-    const [endsAt, leftMs, { id, ttlSeconds }] = [handle.endsAt(), leftMsOf(handle), handle.lease]
-    if (!isNearTtl(leftMs, renewsBelowSeconds ?? ttlSeconds) || warnedOf === endsAt || !handle.endsByItself()) return
+    const [endsAt, leftMs, { id, ttlSeconds, held }] = [handle.endsAt(), leftMsOf(handle), handle.lease]
+    if (held || !isNearTtl(leftMs, renewsBelowSeconds ?? ttlSeconds) || warnedOf === endsAt || !handle.endsByItself()) return
     warnedOf = endsAt
     handle.holder.reporter.warn(
       `lease ${id} reaches its TTL in ${formatDuration(leftMs)}, which ends this command; ` +

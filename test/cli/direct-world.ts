@@ -1,5 +1,5 @@
 /** A data folder without a coordinator, its simulated cloud, and the real commands in this process. */
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { expect, onTestFinished } from 'vitest'
@@ -49,6 +49,17 @@ export const directWorld = () => {
     json,
     sql,
     warmup,
+    /** Moves this data folder's clock. */
+    pass: (ms: number) => sql(`update clock set offset_ms = offset_ms + ${ms}`),
+    /** Another data folder that uses the same cloud. */
+    otherComputer: async () => {
+      const folder = join(box.root, 'other')
+      mkdirSync(folder)
+      symlinkSync(join(data, 'simulated.db'), join(folder, 'simulated.db'))
+      const runThere = (line: string) => run(line, { environment: { ...environment, LEASEHOLD_DATA: folder } })
+      await runThere('list')
+      return { run: runThere, pass: (ms: number) => sql(`update clock set offset_ms = offset_ms + ${ms}`, '../other/direct/leasehold.db') }
+    },
     fileOf: (lease: LeaseView) => join(claims.folder, `${lease.id}.json`),
     /** A lease that `cleanup` deletes unless something blocks it. */
     expired: async (flags?: string) => {

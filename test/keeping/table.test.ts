@@ -1,6 +1,6 @@
-/** Plays each cell of the manual's table "What stops which deletion". */
+/** Crosses each way to keep a box with each deleter and timer, in both modes. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { guardScript } from '../../src/guard/script.ts'
@@ -12,22 +12,15 @@ import { cliOn } from './cli.ts'
 import { simulated } from './clouds.ts'
 import { short } from './support.ts'
 
-const page = readFileSync(join(import.meta.dirname, '../../docs/concepts/keeping.md'), 'utf8')
-const [header, , ...rows] = /## What stops which deletion\n[^|]*((?:\|.*\n)+)/
-  .exec(page)[1]
-  .trim()
-  .split('\n')
-  .map((line) => line.split(/ *\| */).slice(1, -1))
-
-/** By a word in the table's first column. */
 const ways = {
   '--keep': { keep: true },
   '--retain': { command: 'stop ID --retain', box: 'retained' },
-  'A hold': { command: 'hold add ID --reason wanted' },
-  'A freeze': { command: 'freeze --reason wanted' },
+  'a hold': { command: 'hold add ID --reason wanted' },
+  'a freeze': { command: 'freeze --reason wanted' },
   DoNotDelete: { labels: { DoNotDelete: 'true' } },
-  autoShutdown: { labels: { autoShutdown: 'false' } },
+  'a similar label': { labels: { autoShutdown: 'false' } },
   protection: { protection: 'on' },
+  nothing: {},
 }
 
 const apply = async ({ command, labels = {}, protection = 'off' }, { cloud, run }, { id, cloudID }) => {
@@ -47,6 +40,7 @@ const brokered = (clocks, act) => async (way) => {
   return e.exists(lease.cloudID)
 }
 
+const weekMs = 7 * 86_400_000
 const isListed = (world, { cloudID }) => world.machines().includes(cloudID)
 
 const direct =
@@ -61,7 +55,7 @@ const direct =
 
 const survivesGuard = ({ cloud, data }, { cloudID }) => {
   const folder = join(data, 'guest')
-  const tags = Object.entries(guardTags({ ...cloud.get(cloudID).tags, expires_at: '1' }, 1_000_000))
+  const tags = Object.entries(guardTags(cloud.get(cloudID).tags, Date.now() + weekMs))
   const guest = timedGuardScript(guardScript, 'simulated')
   const files = { guest, tags: tags.map((tag) => tag.join('=')).join('\n'), 'read-tags': 'cat tags', 'self-delete': 'touch ended' }
   mkdirSync(folder)
@@ -86,21 +80,39 @@ const deleters = {
     await e.pass(20, 2)
   }),
   "Direct: a run's end": direct(async (world, lease, way) => runReleases(way) && world.run(`stop ${lease.id}`)),
-  'Direct: `cleanup`': direct(async (world, lease) => {
-    world.cloud.addTags(lease.cloudID, { expires_at: '1' })
+  'Direct: `cleanup`': direct(async (world) => {
+    world.pass(weekMs)
     await world.run('cleanup')
+  }),
+  "Direct: another computer's `cleanup`": direct(async (world) => {
+    const other = await world.otherComputer()
+    other.pass(weekMs)
+    await other.run('cleanup --provider simulated --adopt-expired')
+  }),
+  'Direct: a heartbeat after the TTL': direct(async (world, lease) => {
+    await world.run(`heartbeat ${lease.id} --idle 24h`)
+    world.sql('update leases set ttl_seconds = 1, created_at = created_at - 60000')
+    await world.run(`heartbeat ${lease.id}`)
   }),
   'Direct: the guard': direct(() => {}, survivesGuard),
 }
 
-it('has a row for each way and a column for each deleter', () => {
-  expect([rows.length, header.slice(1)]).toEqual([Object.keys(ways).length, Object.keys(deleters)])
-})
+const all = Object.keys(deleters)
+const inDirectMode = all.filter((name) => name.startsWith('Direct'))
+const stopped = {
+  '--keep': ["A run's end", 'A sweep', ...inDirectMode],
+  '--retain': all,
+  'a hold': all,
+  'a freeze': all,
+  DoNotDelete: all,
+  'a similar label': ['A sweep', "Direct: another computer's `cleanup`"],
+  protection: all.filter((name) => name !== 'Direct: the guard'),
+  nothing: [],
+}
 
-it.each(rows.flatMap(([name, ...cells]) => cells.map((cell, index) => [name, header[index + 1], cell])))(
-  '%s against %s: %s',
-  async (name, deleter, cell) => {
-    const way = ways[Object.keys(ways).find((word) => name.includes(word))]
-    expect(await deleters[deleter](way)).toBe(cell !== 'No')
+it.each(Object.keys(ways).flatMap((way) => all.map((deleter) => [way, deleter, stopped[way].includes(deleter)])))(
+  '%s against %s: the machine survives: %s',
+  async (way, deleter, survives) => {
+    expect(await deleters[deleter](ways[way])).toBe(survives)
   },
 )

@@ -160,7 +160,7 @@ export const Lease = component(
       ...time(),
       description: 'When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be.',
     }),
-    held: may(flag({ description: 'Only in a list, for a live lease that a hold protects from deletion.' })),
+    held: may(flag({ description: 'For a live lease that a hold protects from deletion. A coordinator sets it only in a list.' })),
     machineType: may(text({ description: 'The type that the machine has, on a provider with types.' })),
     forecast: may(described(ref(Forecast), 'Only in a list with `forecast=true`, for a lease whose machine runs.')),
     spotFallback: may(

@@ -261,7 +261,8 @@ export const Hold = component(
     createdAt: time(),
     until: timeOrNull({ description: 'null: until removed.' }),
     removedAt: timeOrNull(),
-    warning: may(text({ description: 'Set when a new hold targets a resource that has not been seen yet.' })),
+    warning: may(text({ description: 'What a new hold does not protect, or which deadline a removed one could not restore.' })),
+    destroyedAt: may({ ...time(), description: 'Set on a new hold that cannot keep a machine until its end: when that can be deleted.' }),
   },
   'Protects its target from deletion.',
 )
@@ -274,6 +275,7 @@ export const Freeze = component(
     createdBy: text(),
     createdAt: time(),
     warning: may(text({ description: 'Set on a new freeze if a backstop will destroy a machine anyway.' })),
+    destroyedAt: may({ ...time(), description: 'In direct mode, set if a deadline could not be moved: when that machine can be deleted.' }),
   },
   'An emergency stop for removals.',
 )

@@ -95,6 +95,7 @@ export const createCli = (io: Io): Cli => {
     io.err(`leasehold: ${printable(advise(text))}\n`)
   }
   const warned = new Set<string>()
+  let purpose: 'work' | 'dry-run' = 'work'
   const cli: Cli = {
     io,
     exitCode: 0,
@@ -105,6 +106,7 @@ export const createCli = (io: Io): Cli => {
     settings: async (flags) => {
       const { loadSettings } = await import('../../leasing/settings/load.ts')
       const chosen = settingFlags(flags)
+      if (flags['dryRun']) purpose = 'dry-run'
       const settings = await loadSettings(cli, chosen, flags.unapproved ?? (flags['trust'] ? 'use' : 'ask'))
       Object.assign(given, { url: chosen.url, data: chosen.data, config: chosen.config })
       return settings
@@ -128,7 +130,7 @@ export const createCli = (io: Io): Cli => {
         import('../../leasing/direct/open.ts'),
       ])
       given.direct = settings.url.from === 'flag' || findCoordinator(settings) !== null
-      const session = await openDirect(cli, settings)
+      const session = await openDirect(cli, settings, purpose)
       const { direct } = session
       return {
         ...session,

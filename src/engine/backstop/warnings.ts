@@ -5,7 +5,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { stopsText } from '../../model/keeping/backstop.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import type { HoldView, LeaseView } from '../../model/wire/index.ts'
-import { attemptsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
+import { attemptsOf, identityOf, placementOf, type AttemptRow } from '../../store/attempts.ts'
 import { findingsAbout } from '../../store/findings.ts'
 import { everyScope } from '../../store/holds.ts'
 import { leaseById } from '../../store/leases.ts'
@@ -16,8 +16,11 @@ import { backstopAt, fixedStopAt } from '../keeping/deadline.ts'
 import { lookAtMachine, byDeadline, type Unmoved } from './look.ts'
 import { concurrentLooks, isNear } from './watch.ts'
 import { isInUse, loadWatched, type Watched } from '../groups/watched.ts'
+import { type FloorProblem, unwrittenText } from '../../model/direct/floor.ts'
 
 const timeoutMs = 20_000
+
+export const endOfHold = ({ until }: HoldView): number => (until === null ? Infinity : Date.parse(until))
 
 /** Says when the first of these machines will be destroyed; null if there are none. */
 const unmovedWarning = (unmoved: readonly Unmoved[]): string | null => {
@@ -51,24 +54,66 @@ const postponeNow = async (context: EngineContext, machines: readonly Watched[])
   return unmoved.flat()
 }
 
-/** The cloud's own limit on a direct machine, which neither a hold nor `keep` lifts. */
+/** The cloud's own limit on a direct machine, in ms, which neither a hold nor `keep` lifts. */
+const limitOf = ({ attempt }: Watched): number => Date.parse(identityOf(attempt)?.facts['destroyedAt'] ?? '') || Infinity
+
 const limitWarning = (machines: readonly Watched[]): string | null => {
-  const each = machines.flatMap(({ attempt }) => {
-    const at = identityOf(attempt)?.facts['destroyedAt']
-    return at === undefined ? [] : [`${attempt.native_id} and its disk will be destroyed at ${at}`]
-  })
+  const limited = machines.filter((one) => limitOf(one) !== Infinity)
+  const each = limited.map((one) => `${one.attempt.native_id} and its disk will be destroyed at ${iso(limitOf(one))}`)
   if (each.length === 0) return null
   return `the cloud's lifetime limit cannot be lifted: ${each.join(', ')}. Copy any data that you need before then`
 }
 
-/** A guard obeys only its machine's labels, which a hold does not change. */
-const guardWarning = (machines: readonly Watched[]): string | null => {
-  const each = machines.flatMap(({ lease, attempt, provider }) => {
-    if (lease?.keep !== 0 || lease.release_deletes === 0 || provider.backstop !== 'destroys') return []
-    return [`${attempt.native_id ?? lease.slug} of ${lease.id} after ${iso(lease.expires_at)}`]
-  })
-  if (each.length === 0) return null
-  return `a hold does not stop the guard, which will destroy ${each.join(', ')}, with the disk. Keep a machine with "leasehold stop ID --retain"`
+/** What a new hold or freeze cannot prevent. */
+export interface Shortfall {
+  warnings: string[]
+  /** When the first machine can be deleted all the same, in ms; `Infinity` if none can. */
+  destroyedAt: number
+}
+
+const shortfallOf = (warning: string | null, times: readonly (number | null)[] = []): Shortfall => ({
+  warnings: warning === null ? [] : [warning],
+  destroyedAt: Math.min(...times.filter((at) => at !== null)),
+})
+
+const joinShortfalls = (parts: readonly Shortfall[]): Shortfall => ({
+  warnings: parts.flatMap(({ warnings }) => warnings),
+  destroyedAt: Math.min(...parts.map(({ destroyedAt }) => destroyedAt)),
+})
+
+/** @param endsAt of the hold or freeze, in ms */
+export const shortfallFields = ({ warnings, destroyedAt }: Shortfall, endsAt: number): Pick<HoldView, 'warning' | 'destroyedAt'> => ({
+  ...(warnings.length > 0 && { warning: warnings.join('; ') }),
+  ...(destroyedAt < endsAt && { destroyedAt: iso(destroyedAt) }),
+})
+
+const floorShortfall = (problem: FloorProblem, now: number): Shortfall => {
+  const { leaseID, why } = problem
+  if (problem.kind === 'ended') return shortfallOf(`${leaseID} has already ended: ${why}`, [now])
+  const { kind, at } = problem
+  if (kind === 'limited')
+    return shortfallOf(`${why}: ${leaseID} and its disk will be destroyed at ${iso(at)}. Copy any data that you need before then`, [at])
+  const danger = at === Infinity ? '' : `. Until that succeeds, its guard or another computer's cleanup can delete it after ${iso(at)}`
+  return shortfallOf(unwrittenText(problem) + danger, [at])
+}
+
+/** In direct mode. @returns the problems of these machines */
+const raiseFloors = async (context: EngineContext, machines: readonly Watched[], resourceHold?: string): Promise<FloorProblem[]> => {
+  const leaseIDs: string[] = machines.flatMap(({ lease }) => lease?.id ?? [])
+  const problems = (await context.moveFloors?.({ leaseIDs, resourceHold })) ?? []
+  return problems.filter(({ leaseID }) => leaseIDs.includes(leaseID))
+}
+
+/** In direct mode. @returns a warning of the machines that keep their raised deadline */
+const lowerFloors = async (context: EngineContext): Promise<string | null> => {
+  const problems = (await context.moveFloors?.()) ?? []
+  const unwritten = problems.filter(({ kind }) => kind === 'unwritten')
+  return unwritten.length === 0 ? null : `${unwritten.map(unwrittenText).join('; ')}. Until that succeeds, it may stay billed`
+}
+
+const spotWarning = (machines: readonly Watched[]): string | null => {
+  const names = machines.filter(({ attempt }) => placementOf(attempt).choice['market'] === 'spot').map(({ attempt }) => attempt.native_id)
+  return names.length === 0 ? null : `the provider can evict a spot machine at any time, despite a hold: ${names.join(', ')}`
 }
 
 /** The machines that exist or are being created. */
@@ -101,19 +146,27 @@ const restoreSoon = (context: EngineContext, machines: readonly Watched[]): Prom
   )
 
 /** The request waits only for the machines that are being deleted or about to be due. */
-export const postponeForFreeze = async (context: EngineContext, scope: string): Promise<string | null> => {
+export const postponeForFreeze = async (context: EngineContext, scope: string): Promise<Shortfall> => {
   const machines = await frozenMachines(context, scope)
-  if (context.direct) return limitWarning(machines.filter(isInUse))
   const now = await context.store.now()
+  if (context.direct) {
+    const problems = (await raiseFloors(context, machines)).filter(({ kind }) => kind !== 'ended')
+    // A provider's limits apply to a freeze, so only a label that was not written fails it.
+    const parts = problems.map((one) => ({ ...floorShortfall(one, now), ...(one.kind === 'limited' && { destroyedAt: Infinity }) }))
+    return joinShortfalls([...parts, shortfallOf(limitWarning(machines.filter(isInUse)))])
+  }
   const isUrgent = (one: Watched): boolean => one.removal !== undefined || isNear(one, now)
   const unmoved = await postponeNow(context, byDeadline(machines.filter(isUrgent)))
   await watchSoon(context, machines)
   const fixed = machines.filter((one) => !isUrgent(one) && one.provider.rearm === undefined)
-  return unmovedWarning([...unmoved, ...fixed.flatMap(unmovedOf)])
+  return shortfallOf(unmovedWarning([...unmoved, ...fixed.flatMap(unmovedOf)]))
 }
 
-export const restoreAfterFreeze = async (context: EngineContext, scope: string): Promise<void> =>
-  restoreSoon(context, await frozenMachines(context, scope))
+/** @returns a warning */
+export const restoreAfterFreeze = async (context: EngineContext, scope: string): Promise<string | null> => {
+  await restoreSoon(context, await frozenMachines(context, scope))
+  return lowerFloors(context)
+}
 
 /** @param isAlsoHeld for a held resource that no record names, such as a disk */
 const heldMachines = async (
@@ -132,15 +185,29 @@ const heldMachines = async (
   return candidates.filter(({ target, attempt }) => holdAmong(holds, target) ?? (isFound(attempt) || isAlsoHeld(attempt)))
 }
 
-export const restoreAfterHold = async (context: EngineContext, hold: HoldView): Promise<void> =>
-  restoreSoon(context, await heldMachines(context, hold, (attempt) => attempt.kept_since !== null))
+/** @returns a warning */
+export const restoreAfterHold = async (context: EngineContext, hold: HoldView): Promise<string | null> => {
+  await restoreSoon(context, await heldMachines(context, hold, (attempt) => attempt.kept_since !== null))
+  return lowerFloors(context)
+}
 
 /** @param origin the ref or attempt token that a read of the held resource showed */
-export const postponeForHold = async (context: EngineContext, hold: HoldView, origin?: string | null): Promise<string | null> => {
+export const postponeForHold = async (context: EngineContext, hold: HoldView, origin?: string | null): Promise<Shortfall> => {
   const held = await heldMachines(context, hold, ({ ref, token }) => origin === ref || origin === token)
-  if (!context.direct) return unmovedWarning(await postponeNow(context, held))
-  const live = held.filter(isInUse)
-  return [guardWarning(live), limitWarning(live)].filter((warning) => warning !== null).join('; ') || null
+  const spot = shortfallOf(spotWarning(held))
+  if (!context.direct) {
+    const unmoved = await postponeNow(context, held)
+    const times = unmoved.map(({ at }) => at)
+    return joinShortfalls([shortfallOf(unmovedWarning(unmoved), times), spot])
+  }
+  const now = await context.store.now()
+  const problems = await raiseFloors(context, held, hold.targetType === 'resource' ? hold.id : undefined)
+  // Only a hold on that very lease was meant for a machine that has ended. A disk that outlived it is still protected.
+  const isOnBox = hold.targetType === 'lease' || hold.targetType === 'instance'
+  const floors = problems.filter(({ kind }) => kind !== 'ended' || isOnBox).map((one) => floorShortfall(one, now))
+  const existing = held.filter(({ lease }) => !problems.some(({ kind, leaseID }) => kind === 'ended' && leaseID === lease?.id))
+  const limited = existing.filter((one) => limitOf(one) < endOfHold(hold))
+  return joinShortfalls([...floors, shortfallOf(limitWarning(limited), limited.map(limitOf)), spot])
 }
 
 const stopWarning = (one: Watched | undefined): string | null => {

@@ -11,7 +11,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { classifyLookUp } from '../../model/provision/index.ts'
 import { whyOtherIdentity } from '../../model/removal/ownership.ts'
 import { tagProblemOf } from '../../model/removal/tags.ts'
-import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import type { FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf, notFoundCountsFrom } from '../../store/attempts.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerOf } from '../context.ts'
@@ -24,6 +24,8 @@ import { creatorOf, withSignature } from '../keeping/ownership.ts'
 import { consistencyWindowEnd } from '../backends/consistency-window.ts'
 import { absenceCause, unknownCause } from '../../model/removal/missing-member.ts'
 import { directExpiry } from '../keeping/deadline.ts'
+import { notesOf } from '../../model/direct/auto-cleanup.ts'
+import { floorOf, withFloor } from '../../model/direct/floor.ts'
 
 const present = async (
   { context }: DirectRuntime,
@@ -95,7 +97,7 @@ export const boxEnded = (leaseID: string, why: string): LeaseholdError =>
   new LeaseholdError('lease_ended', `${leaseID} has ended: ${why}. "leasehold stop ${leaseID}" deletes its remaining resources`)
 
 /** A box that has only stopped may have files that the user wants. */
-const boxStopped = (leaseID: string, why: string, { stopped }: Provider): LeaseholdError => {
+const boxStopped = (leaseID: string, why: string, { stopped }: Pick<Provider, 'stopped'>): LeaseholdError => {
   const restart = stopped?.start ? 'A new command starts a stopped container again, unless it has expired. ' : ''
   const deletion = stopped?.start ? '' : `; then "leasehold stop ${leaseID}" deletes its remaining resources`
   const files = stopped ? copyAdvice(leaseID) : 'If it still has a disk, save its files at the provider'
@@ -108,25 +110,48 @@ const boxStopped = (leaseID: string, why: string, { stopped }: Provider): Leaseh
 export const labelsNotUpdated = (leaseID: string, why: string): LeaseholdError =>
   new LeaseholdError('backend_unavailable', `could not update the labels of ${leaseID}: ${redact(why)}. Run "leasehold doctor" for details`)
 
+interface WriteOptions {
+  /** The time from which the guard counts; default: the database's. */
+  nowMs?: number | undefined
+  evenIfStopped: boolean
+}
+
+/** Every label write passes here, so each has the floor of the lease's claim. Call it under the claim's lock. */
+export const writeLabels = async (
+  { context, claims }: DirectRuntime,
+  { lease, attempt, config }: LeaseRecord,
+  to: MovingFacts,
+  { nowMs, evenIfStopped }: WriteOptions,
+): Promise<RelabelOutcome> => {
+  const provider = withTiming(providerOf(context, lease.provider), config)
+  const identity = identityOf(attempt)
+  const relabel = provider.relabel?.bind(provider)
+  if (identity === null || !relabel) throw labelsNotUpdated(lease.id, 'it has no box with updatable labels')
+  const read = claims.read(lease.id)
+  const floorAt = read.kind === 'claim' ? floorOf(notesOf(read.claim)) : 0
+  const request = {
+    labels: withFloor(movingLabels(to), floorAt),
+    nowMs: nowMs ?? (await context.store.now()),
+    evenIfStopped,
+    evenIfLimited: !to.keep && floorAt > expiresAt(to),
+  }
+  return callProvider(provider, `labelling ${identity.nativeId}`, { ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
+    relabel(identity, request, config, call),
+  )
+}
+
 /**
  * Updates the box before the database, because its guard and `cleanup` decide by the labels.
  * @param nowMs the time from which the guard counts; default: the database's
  * @returns whether the box has reported that its guard is armed
  * @throws LeaseholdError lease_ended, backend_unavailable
  */
-export const updateLabels = async ({ context }: DirectRuntime, record: LeaseRecord, to: MovingFacts, nowMs?: number): Promise<boolean> => {
-  const { lease, attempt, config } = record
-  const provider = withTiming(providerOf(context, lease.provider), config)
-  const identity = identityOf(attempt)
-  const relabel = provider.relabel?.bind(provider)
-  if (identity === null || !relabel) throw labelsNotUpdated(lease.id, 'it has no box with updatable labels')
-  const evenIfStopped = to.keep && to.state === 'released'
-  const request = { labels: movingLabels(to), nowMs: nowMs ?? (await context.store.now()), evenIfStopped }
-  const outcome = await callProvider(provider, `labelling ${identity.nativeId}`, { ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
-    relabel(identity, request, config, call),
-  )
+export const updateLabels = async (runtime: DirectRuntime, record: LeaseRecord, to: MovingFacts, nowMs?: number): Promise<boolean> => {
+  const { context } = runtime
+  const { lease } = record
+  const outcome = await writeLabels(runtime, record, to, { nowMs, evenIfStopped: to.keep && to.state === 'released' })
   if (outcome.kind === 'ended' && (await hasLost(context, record, 'files'))) throw boxEnded(lease.id, outcome.why)
-  if (outcome.kind === 'ended') throw boxStopped(lease.id, outcome.why, provider)
+  if (outcome.kind === 'ended') throw boxStopped(lease.id, outcome.why, providerOf(context, lease.provider))
   if (outcome.kind !== 'moved') throw labelsNotUpdated(lease.id, outcome.kind === 'unknown' ? outcome.error : outcome.why)
   const values = {
     last_touched_at: to.lastTouchedAt,

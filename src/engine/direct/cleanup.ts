@@ -23,14 +23,13 @@ import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { waitForResults } from '../../model/direct/scheduled.ts'
 import { clockProblems, surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
-import { isLive } from '../../model/lease/index.ts'
 import { stayFor } from '../../model/lease/stay.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { isAdoptedRemains } from '../../model/removal/parse.ts'
-import { progressOf, refusalOf } from '../../model/removal/record.ts'
+import { refusalOf } from '../../model/removal/record.ts'
 import { retryGivenUp } from '../../store/removal-writes.ts'
 import { closeRemoval } from '../admin/leases/removal-review.ts'
 import { providerOf } from '../context.ts'
@@ -52,6 +51,7 @@ import {
   isNeverMade,
   leaseOfRef,
   recordedOf,
+  removalOf,
   unfinishedLeases,
   type LeaseRecord,
   loadRecord,
@@ -59,6 +59,7 @@ import {
 import { hasSavedLabel } from '../../model/keeping/explicit-label.ts'
 import { callProvider, unknownOutcome } from '../backends/call.ts'
 import { manualSteps } from '../remove/remaining.ts'
+import { isHeldEndlessly } from '../../model/direct/floor.ts'
 
 export interface CleanupInput {
   mode: 'report' | 'delete'
@@ -92,13 +93,6 @@ const blank = { leaseID: null, slug: null, provider: null, cloudID: null, guard:
 
 const isUnchanged = (before: Claim | undefined, read: ClaimRead): boolean =>
   read.kind === 'claim' ? before !== undefined && sameClaim(before, read.claim) : before === undefined
-
-export const removalOf = ({ lease, instance, attempt, removals }: LeaseRecord): CleanupFacts['removal'] => {
-  const own = removals.find((row) => row.attempt_id === attempt.id)
-  if (own?.cause === 'expired') return own.accepted_at !== null || progressOf(own).length > 0 ? 'begun' : 'expiring'
-  if (instance.state === 'terminating' || instance.state === 'terminated') return removals.length > 0 ? 'ordered' : 'closed'
-  return isLive(lease.state) || lease.release_deletes === 0 ? 'none' : 'ordered'
-}
 
 const isOf = ({ head }: ListedBox, { attempts }: LeaseRecord): boolean =>
   attempts.some(
@@ -307,6 +301,7 @@ const expiredAmong = async (run: CleanupRun, rows: readonly CleanupRow[]): Promi
       const { leaseID, provider, cloudID } = unclaimedBox
       const row = unclaimed.find((one) => one.leaseID === leaseID && one.provider === provider && one.cloudID === cloudID)
       if (row === undefined) continue
+      if (box.head.resource.kind === listing.provider.ownerKind && isHeldEndlessly(box.head.labels)) row.heldElsewhere = true
       const verdict = decideUnclaimed(groupOf(runtime, unclaimedBox), now)
       if (verdict.action === 'delete') expired.set(row, unclaimedBox)
       else if (verdict.reason === 'waiting' && run.unclaimed === 'adopt-expired') Object.assign(row, verdict)

@@ -4,7 +4,7 @@
  */
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
-import { withNotes } from '../../model/direct/auto-cleanup.ts'
+import { notesOf, withNotes } from '../../model/direct/auto-cleanup.ts'
 import { type AutoCleanup, shortWaitWarnings, waitNotes } from '../../model/direct/wait.ts'
 import { claimRefusal, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
 import { readySinceCreation } from '../../model/direct/touch.ts'
@@ -29,6 +29,7 @@ import { finish, orderRollback } from './end.ts'
 import { freeAddresses } from './free-addresses.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, type LeaseRecord } from './record.ts'
 import { viewDirect } from './view.ts'
+import { wantedFloor } from './floor.ts'
 
 export interface DirectCreated {
   lease: LeaseView
@@ -126,11 +127,14 @@ const provision = async (
     if (signal.aborted) throw new Error('the create was interrupted')
     if (record.lease.state !== 'active')
       throw new Error(record.lease.failure_error ?? record.attempt.error ?? 'the box was not ready in time')
+    const floor = await wantedFloor(runtime, record, notesOf(claim))
+    if (floor !== null) claim = file.write(claim, withNotes(claim, floor))
     const [facts, now] = [leaseFacts(record.lease), await store.now()]
     // A container may have started with these labels, which saves the write.
     const first = providerOf(runtime.context, record.lease.provider).isEngine ? readySinceCreation(facts, now) : null
     const isArmed = await updateLabels(runtime, record, first ?? { ...facts, state: 'ready', lastTouchedAt: now })
-    file.write(claim, withNotes(claimFor(runtime, record, 'ready', await store.now()), notes))
+    const ready = claimFor(runtime, record, 'ready', await store.now())
+    file.write(claim, withNotes(ready, { ...claim.labels, ...ready.labels, ...notes, ...(floor && { floorState: 'written' }) }))
     return isArmed
   } catch (error) {
     return await rollBack(runtime, file, claim, errorText(error), signal.aborted)

@@ -16,10 +16,10 @@ import { conclusionNode } from '../explain/types.ts'
 import { leaseFacts } from '../facts.ts'
 import { readStopped } from '../leases/stopped.ts'
 import { readBox } from './box.ts'
-import { removalOf } from './cleanup.ts'
 import { dueFactsOf, hasUncollected, useOf } from './due.ts'
-import { findRecord, isGone, leaseOfRef, type LeaseRecord } from './record.ts'
+import { findRecord, isGone, leaseOfRef, removalOf, type LeaseRecord } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
+import { floorOf, withFloor } from '../../model/direct/floor.ts'
 
 const unclaimed: Outlook = {
   standing: 'needs-review',
@@ -42,9 +42,11 @@ const outlookOf = async (
   if (file.kind !== 'claim') return unclaimed
   const { claim } = file
   const [facts, provider, read] = [leaseFacts(lease), providerOf(runtime.context, lease.provider), await readBox(runtime, record)]
+  const moving = movingLabels({ ...facts, state: notesOf(claim).boxState === 'running' ? 'running' : 'ready' })
+  const floorAt = notesOf(claim).floorState === 'written' ? floorOf(notesOf(claim)) : 0
   const assumed: BoxRead = {
     kind: 'present',
-    labels: { ...claim.labels, ...movingLabels({ ...facts, state: notesOf(claim).boxState === 'running' ? 'running' : 'ready' }) },
+    labels: { ...claim.labels, ...withFloor(moving, floorAt) },
     guard: provider.backstop === 'none' ? null : { kind: 'armed' },
   }
   const { blocks = [], stays = [], backstop, headline, machine, remaining = [] } = recorded
@@ -68,7 +70,7 @@ const outlookOf = async (
     isOpen: use === 'program',
     ttlEndsAt: hardEnd(facts),
     liveRun: notesOf(claim).boxState === 'running' && use === 'command',
-    isBlocked: endOfBlocks(blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze')) > hardEnd(facts),
+    isBlocked: Math.max(floorAt, endOfBlocks(blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze'))) > hardEnd(facts),
     wakes: canWake(lease, { hasName: lease.reuse_key !== null }),
     autoCleanupAt: automaticAt(due),
     graceMs,

@@ -27,6 +27,7 @@ import { viewDirect } from './view.ts'
 import { stopCommand } from '../../model/direct/overdue.ts'
 import { isClaimedElsewhere } from './auto-cleanup.ts'
 import { withCause } from '../../model/removal/steps.ts'
+import { floorOf } from '../../model/direct/floor.ts'
 
 export interface DirectHeartbeat extends Touch {
   expectedProvider?: string
@@ -66,6 +67,8 @@ const extended = ({ lease, attempt }: LeaseRecord, renewed: MovingFacts, bySecon
 interface Expiry {
   decision: Exclude<TouchDecision, { kind: 'move' }>
   hasGuardEnded: boolean
+  /** The heartbeat reports the end of the box's last command. */
+  hasCommandEnded: boolean
   at: number
 }
 
@@ -77,14 +80,19 @@ const endExpired = async (
   runtime: DirectRuntime,
   file: LockedClaim,
   record: LeaseRecord & { claim: Claim },
-  { decision, hasGuardEnded, at }: Expiry,
+  { decision, hasGuardEnded, hasCommandEnded, at }: Expiry,
 ): Promise<LeaseholdError> => {
   const { lease, claim } = record
   const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
-  const isBlocked = (await deletionBlock(runtime, record)) !== null
+  const isBlocked = floorOf(notesOf(claim)) > at || (await deletionBlock(runtime, record)) !== null
   const box = { keepsFiles: keepsFiles(lease), hasStopped: keepsFiles(lease) && hasGuardEnded, isBlocked }
   const end = decision.kind === 'expire' ? decideEndAtTtl({ ...box, hasUncollected: await hasUncollected(runtime, lease.id) }) : 'leave'
   if (end !== 'leave') await updateLabels(runtime, record, { ...leaseFacts(lease), state: 'expired', keep: false, lastTouchedAt: at })
+  // A command that outlived the TTL under a hold must not leave its grace period behind.
+  if (isBlocked && hasCommandEnded && decision.kind === 'expire' && !hasGuardEnded) {
+    await updateLabels(runtime, record, { ...leaseFacts(lease), state: 'ready' })
+    file.write(claim, withNotes(claim, { boxState: 'ready' }))
+  }
   if (end === 'delete') {
     await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at })
     await finish(runtime, file, claim, 0)
@@ -124,7 +132,8 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     const touch: Touch = input.state === 'ready' && (await file.use()) === 'command' ? { ...input, state: 'running' } : input
     const decision = decideTouch(leaseFacts(record.lease), observed.labels, touch, time)
     if (decision.kind !== 'move') {
-      const expiry = { decision, hasGuardEnded: observed.guard?.kind === 'ended', at: now }
+      const hasCommandEnded = touch.state === 'ready' && observed.labels['state'] === 'running'
+      const expiry = { decision, hasGuardEnded: observed.guard?.kind === 'ended', hasCommandEnded, at: now }
       throw await endExpired(runtime, file, { ...record, claim }, expiry)
     }
     const to = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)

@@ -1,7 +1,7 @@
 /** The cloud machines and pods that this data folder has records of. No provider is called. */
 import { iso } from '../../lib/iso-time.ts'
 import { storedPrice, tablePrice } from '../../model/cost.ts'
-import { expiredAtOf } from '../../model/direct/auto-cleanup.ts'
+import { expiredAtOf, notesOf } from '../../model/direct/auto-cleanup.ts'
 import { isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import type { DirectMachineView } from '../../model/direct/machines.ts'
@@ -18,6 +18,7 @@ import { isClaimedElsewhere } from './auto-cleanup.ts'
 import { isBeingDeleted } from './due.ts'
 import { deletionBlock, loadRecord, unfinishedLeases, type LeaseRecord } from './record.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
+import { endlessMs, floorOf } from '../../model/direct/floor.ts'
 
 /** Direct mode has no background task that prices machines, so the configured price is saved here for the lists and totals. */
 export const priceOf = async ({ context }: DirectRuntime, { attempt, config }: LeaseRecord): Promise<Price | null> => {
@@ -50,10 +51,12 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
   const isHeld = removals.some((row) => refusalOf(row) === 'protected') || (await deletionBlock(runtime, record)) !== null
   const isKept = !isOrdered && isKeptOnRecord(leaseFacts(lease))
   const cleanupAt = read.kind === 'claim' && isReady(read.claim) ? expiredAtOf(read.claim, lease.expires_at) : lease.expires_at
+  const floorAt = read.kind === 'claim' ? floorOf(notesOf(read.claim)) : 0
   const facts: DirectMachine = {
     isKept: isKept || isHeld,
+    endlesslyHeldSince: floorAt === endlessMs && !isKept ? Math.min(lease.expires_at, isOrdered ? orderedAt : Infinity) : null,
     // No client can resume after the TTL, so the grace period of a running command ends there.
-    expiredAt: Math.min(cleanupAt, hardEnd(leaseFacts(lease))),
+    expiredAt: Math.min(cleanupAt, Math.max(floorAt, hardEnd(leaseFacts(lease)))),
     deletion: isOrdered ? { orderedAt, hasFailed: failed !== undefined } : null,
     now,
   }
@@ -66,8 +69,8 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
     state: facts.isKept ? keptState : stateOf(facts),
     disposition: dispositionOf({ kind: 'direct', ...facts }),
     createdAt: iso(lease.created_at),
-    endsAt: iso(isOrdered ? orderedAt : facts.expiredAt),
-    cleanupAt: iso(cleanupAt),
+    endsAt: iso(facts.endlesslyHeldSince ?? (isOrdered ? orderedAt : facts.expiredAt)),
+    cleanupAt: iso(Math.min(cleanupAt, endlessMs)),
     price: await priceOf(runtime, record),
     error: failed?.error ?? null,
     hasResults: mayHaveResults(runtime, lease.id),

@@ -18,6 +18,9 @@ import { readObstacles } from '../../store/obstacles.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { endedText, resolveSlug } from '../leases/name.ts'
 import type { DirectRuntime } from './runtime.ts'
+import type { CleanupFacts } from '../../model/direct/cleanup.ts'
+import { isLive } from '../../model/lease/index.ts'
+import { progressOf } from '../../model/removal/record.ts'
 
 export interface LeaseRecord {
   lease: LeaseRow
@@ -86,6 +89,13 @@ export const isGone = ({ instance, attempts, removals }: LeaseRecord): boolean =
 
 /** No attempt has reached the provider. */
 export const isNeverMade = ({ attempts }: LeaseRecord): boolean => attempts.every((one) => one.called_at === null && one.native_id === null)
+
+export const removalOf = ({ lease, instance, attempt, removals }: LeaseRecord): CleanupFacts['removal'] => {
+  const own = removals.find((row) => row.attempt_id === attempt.id)
+  if (own?.cause === 'expired') return own.accepted_at !== null || progressOf(own).length > 0 ? 'begun' : 'expiring'
+  if (instance.state === 'terminating' || instance.state === 'terminated') return removals.length > 0 ? 'ordered' : 'closed'
+  return isLive(lease.state) || lease.release_deletes === 0 ? 'none' : 'ordered'
+}
 
 export const recordedOf = ({ lease, attempt }: LeaseRecord): Recorded => ({
   leaseID: lease.id,

@@ -38,6 +38,7 @@ export interface RuntimeOptions {
   repoRoot: string
   /** The guard's script. */
   guard: string
+  isCi: boolean
 }
 
 export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot' | 'guard'> {
@@ -76,13 +77,13 @@ const asDirect =
 /** @param engine must never be started: its pipelines would work on leases without locking their claims */
 export const openRuntime = async (
   { context: base, self }: Engine,
-  { claims, user, repoRoot, guard }: RuntimeOptions,
+  { claims, user, repoRoot, guard, isCi }: RuntimeOptions,
 ): Promise<DirectRuntime> => {
   const guardGraceMs = (leaseId: string): number => {
     const read = claims.read(leaseId)
     return graceMsOf(read.kind === 'claim' ? (notesOf(read.claim).boxState ?? '') : 'running')
   }
-  const context = { ...base, guardGraceMs }
+  const context = { ...base, guardGraceMs, isCi }
   const { store, installation, log } = context
   await store.write(async (tx) => {
     await ensureDefaults(tx)

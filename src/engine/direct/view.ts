@@ -5,7 +5,7 @@ import { automaticAt } from '../../model/direct/auto-cleanup.ts'
 import { isReady } from '../../model/direct/claim-file.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { canWake } from '../../model/direct/wake.ts'
-import { isExpired } from '../../model/lease/clocks.ts'
+import { hardEnd, isExpired } from '../../model/lease/clocks.ts'
 import type { DataEnd } from '../../model/lease/earlier-data.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
@@ -16,6 +16,8 @@ import { loadRemovals } from '../remove/load.ts'
 import { dueFactsOf } from './due.ts'
 import { deletionBlock, type LeaseRecord, loadRecord } from './record.ts'
 import { type DirectRuntime, timeOf } from './runtime.ts'
+import { isLive } from '../../model/lease/index.ts'
+import { leaseFacts } from '../facts.ts'
 
 /** A list must not wait long for an Engine that is down. */
 const stateMs = 2000
@@ -68,8 +70,11 @@ export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): 
 
 /** @throws LeaseholdError not_found */
 export const viewDirect = async (runtime: DirectRuntime, leaseID: string): Promise<LeaseView> => {
-  await loadRecord(runtime, leaseID)
-  return currentView(runtime, await getLease(runtime.context, runtime.actor, leaseID))
+  const record = await loadRecord(runtime, leaseID)
+  const view = await currentView(runtime, await getLease(runtime.context, runtime.actor, leaseID))
+  const outlivesTtl =
+    isLive(view.state) && (await deletionBlock(runtime, record, { notBefore: hardEnd(leaseFacts(record.lease)) })) !== null
+  return outlivesTtl ? { ...view, held: true } : view
 }
 
 /** When the data of the box's services is deleted, unless the box is used again. */

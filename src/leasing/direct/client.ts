@@ -20,15 +20,17 @@ import { invalidInput } from '../../box/errors.ts'
 import { ApiError } from '../../client/errors.ts'
 import type { Answer, CallOptions, Client, Method } from '../../client/index.ts'
 import { packageVersion } from '../../lib/package.ts'
+import { moveFloors } from '../../engine/direct/floor.ts'
 
 const givenIn = ({ query = {} }: CallOptions) => Object.entries(query).filter(([, value]) => value !== null && value !== undefined)
 
-const openRoutes = async ({ context, actor }: DirectRuntime) => {
+const openRoutes = async (runtime: DirectRuntime) => {
+  const { context, actor } = runtime
   const [{ createApi }, { onlyToken }] = await Promise.all([import('../../api/index.ts'), import('../../api/authenticate.ts')])
   const token = secret('lhx_')
   const engine = { ready: () => true, liveness: { paused: () => null } }
   const api = await createApi({
-    context: { ...context, direct: true },
+    context: { ...context, direct: true, moveFloors: (held) => moveFloors(runtime, 'wait', held) },
     engine,
     version: packageVersion(),
     log: context.log,

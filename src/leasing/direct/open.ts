@@ -35,6 +35,10 @@ import { readRateSettings } from '../settings/rates.ts'
 import { packageVersion } from '../../lib/package.ts'
 import { parseSweeps } from '../../model/settings/declared-sweeps.ts'
 import { directMachines } from '../../engine/direct/machines.ts'
+import { moveFloors } from '../../engine/direct/floor.ts'
+import { endlessHoldText, endlessMs, floorOf, unwrittenText } from '../../model/direct/floor.ts'
+import { isCi } from '../settings/load.ts'
+import { notesOf } from '../../model/direct/auto-cleanup.ts'
 
 const userName = (): string => {
   try {
@@ -54,8 +58,11 @@ const openDatabase = async (folder: string, origin: string) => {
   }
 }
 
-/** The command closes it when it ends. */
-export const openDirect = async (caller: Caller, settings: Settings): Promise<DirectSession> => {
+/**
+ * The command closes it when it ends.
+ * @param purpose unless it is a `dry-run`, the command first does what earlier ones had to leave
+ */
+export const openDirect = async (caller: Caller, settings: Settings, purpose: 'work' | 'dry-run' = 'work'): Promise<DirectSession> => {
   const data = settings.data.value
   const folder = join(data, 'direct')
   const rates = readRateSettings(caller.io.environment)
@@ -93,12 +100,23 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
     user: userName(),
     repoRoot: repositoryRoot(caller.io.folder),
     guard: guardScript,
+    isCi: isCi(caller.io.environment),
   })
   const inFlight = new Set<Promise<unknown>>()
   caller.atEnd.push(async () => {
     // A last heartbeat may still be under way.
     await Promise.allSettled(inFlight)
     await runtime.close()
+  })
+  const problems = purpose === 'work' ? await moveFloors(runtime, 'skip') : []
+  for (const problem of problems) if (problem.kind === 'unwritten') caller.warn(unwrittenText(problem))
+  /** The leases that this caller has created or run a command in. */
+  const used = new Set<string>()
+  caller.atEnd.push(async () => {
+    for (const id of used) {
+      const read = runtime.claims.read(id)
+      if (read.kind === 'claim' && floorOf(notesOf(read.claim)) === endlessMs) caller.warn(endlessHoldText(id))
+    }
   })
   const cleanings: (() => Promise<void>)[] = []
   caller.atEnd.push(async () => void (await Promise.all(cleanings.map((report) => report()))))
@@ -127,10 +145,14 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
       create(input, signal, newID) {
         for (const gap of ignoredInDirectMode(settings)) caller.warnOnce(warningOf(gap))
         isCreating = true
+        used.add(input.leaseID ?? newID)
         return answer(createDirect(runtime, input, signal, newID)).finally(() => (isCreating = false))
       },
       touch: (leaseID, input) => answer(heartbeatDirect(runtime, leaseID, input)),
-      lockRun: (leaseID, kind) => answer(withClaim(runtime, leaseID, (file) => file.lockRun(kind))),
+      lockRun(leaseID, kind) {
+        used.add(leaseID)
+        return answer(withClaim(runtime, leaseID, (file) => file.lockRun(kind)))
+      },
       cleanup: (input) => answer(cleanupDirect(runtime, input)),
       cleanupOverdue: (input, graceMs) => answer(cleanupOverdue(runtime, input, graceMs)),
       async cleanBeside(request, options, say) {

@@ -4,9 +4,10 @@ import { type Claim, isReady } from './claim-file.ts'
 import { changesSomething, type CleanupRow, type CleanupVerdict, verdictOf } from './cleanup.ts'
 import { graceMsOf, ruleOf } from './table.ts'
 import { storedWait, type WaitNotes } from './wait.ts'
+import { type FloorNotes, floorOf } from './floor.ts'
 
 /** Kept among the labels of a claim, where earlier versions pass them on. Times are in ms. */
-export interface ClaimNotes extends WaitNotes {
+export interface ClaimNotes extends WaitNotes, FloorNotes {
   /** The box's label `state`, as last written. */
   boxState: string
   /** When a run of version 0.4 failed to save its results. */
@@ -26,7 +27,7 @@ const longestRetryMs = 3_600_000
 
 /** When the labels that the claim describes expire, in ms. An unfinished create is due once its command has released the claim's lock. */
 export const expiredAtOf = (claim: Claim, expiresAt: number): number =>
-  isReady(claim) ? expiresAt + graceMsOf(notesOf(claim).boxState ?? '') : 0
+  isReady(claim) ? Math.max(expiresAt, floorOf(notesOf(claim))) + graceMsOf(notesOf(claim).boxState ?? '') : 0
 
 export interface DueFacts {
   claim: Claim

@@ -232,6 +232,8 @@ export interface CleanupRow extends CleanupVerdict {
   error: string | null
   /** Set if this cleanup adopted the box. */
   adopted?: true
+  /** It has no claim here, and a hold or freeze of another data folder has removed its deadline. */
+  heldElsewhere?: true
   /** With `--overdue`: the ISO time until which an expired cloud machine stays for its results. */
   waitsUntil?: string
 }

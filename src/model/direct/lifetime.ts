@@ -1,5 +1,6 @@
 /** The lifetime that a cloud may enforce on a direct box, in case its guard fails. */
 import { decideDirect, directTable, ruleOf } from './table.ts'
+import { endlessMs } from './floor.ts'
 
 /** Leaves the guard several runs to act first. */
 const marginSeconds = 600
@@ -17,7 +18,7 @@ export const directLifetimeSeconds = (labels: Readonly<Record<string, string>>):
 
 /** When the table starts to say `delete` for these labels; null if it never does. */
 export const directDeadlineMs = (labels: Readonly<Record<string, string>>): number | null => {
-  if (decideDirect(labels, Infinity).action === 'skip') return null
+  if (decideDirect(labels, endlessMs).action === 'skip') return null
   const rule = ruleOf(labels['state'] ?? '')
   return rule.kind === 'always' ? 0 : (Number(labels['expires_at']) + rule.graceSeconds) * 1000
 }

@@ -28,6 +28,7 @@ export interface DirectMachineView {
 export const directLimitText = `boxes that were leased from another data folder or computer; "leasehold cleanup --dry-run" lists the accounts' boxes`
 
 const commandOf = (machine: DirectMachineView, now: number): string => {
+  if (machine.state === 'held') return `leasehold explain ${machine.leaseID}`
   // Unlike a cleanup, a plain `stop` would delete unsaved results.
   if (machine.state === 'expired' && now < Date.parse(machine.cleanupAt))
     return `${stopCommand([machine])}${machine.hasResults ? ' --retain' : ''}`
@@ -38,6 +39,7 @@ const commandOf = (machine: DirectMachineView, now: number): string => {
 const messageOf = (machine: DirectMachineView, directFlag: string): string => {
   const { slug, backend, state, error, hasResults } = machine
   const subject = `${slug} on backend ${backend}`
+  if (state === 'held') return `${subject} has been kept for over a day by a hold or freeze without an end, and is billed without limit.`
   if (state !== 'expired')
     return `The deletion of ${subject} ${state === 'deleting' ? 'is not verified' : 'failed'}, so it may be billed${error === null ? '' : `: ${error}`}`
   const expired = `${subject} has expired, and its machine, disk or key may be billed.`

@@ -44,13 +44,13 @@ const guardCauses = ({ sight, backstop, hasFixedLifetime, obeysKeepLabel, ttlEnd
   if (sight.kind !== 'present' || sight.labels === null || sight.guard?.kind === 'ended' || obeysKeepLabel) return []
   const { labels, guard } = sight
   const [deadline, lifetime, onlyStops] = [directDeadlineMs(labels), directLifetimeSeconds(labels), backstop === 'stops']
-  if (deadline !== null && guard?.kind === 'armed') {
+  const limit = lifetime === null || !hasFixedLifetime ? Infinity : (Number(labels['created_at']) + lifetime) * 1000
+  if (deadline !== null && deadline < limit && guard?.kind === 'armed') {
     // Labels have whole seconds.
     const renewableUntil = removal === 'none' && deadline + 1000 <= ttlEndsAt ? ttlEndsAt : undefined
     return [{ condition: 'box-expired', dueAt: deadline, latest: deadline + firesWithinMs, onlyStops, renewableUntil }]
   }
-  if (lifetime === null || !hasFixedLifetime) return []
-  return [{ condition: 'still-running', dueAt: (Number(labels['created_at']) + lifetime) * 1000, onlyStops }]
+  return limit === Infinity ? [] : [{ condition: 'still-running', dueAt: limit, onlyStops }]
 }
 
 /** An attached client sends a heartbeat at the TTL, which ends the box long before the guard's grace period does. */

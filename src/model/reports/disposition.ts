@@ -8,6 +8,7 @@ import { effects, type SignCode } from '../keeping/signs.ts'
 import type { SweepMode } from '../settings/sweep.ts'
 import { keepsRestarting } from '../sweep/restarts.ts'
 import type { VerdictReason } from '../sweep/verdict-reasons.ts'
+import { reminderMs } from '../keeping/report.ts'
 
 export const dispositions = ['in-use', 'scheduled', 'kept', 'review'] as const
 export type Disposition = (typeof dispositions)[number]
@@ -30,6 +31,8 @@ interface Finding extends Omit<Group, 'verdict'> {
 export interface DirectMachine {
   /** By `--keep`, a retention, a hold, a freeze or a sign at the provider. */
   isKept: boolean
+  /** Since when only a hold or freeze without an end keeps it; null if none does. */
+  endlesslyHeldSince?: number | null
   expiredAt: number
   /** Null until its deletion is ordered. */
   deletion: { orderedAt: number; hasFailed: boolean } | null
@@ -163,7 +166,8 @@ const byCode: Record<FindingCode, Rule<Finding>> = {
 }
 
 /** A guard or backstop is no deletion: it leaves disks and keys, and the records cannot show whether it fired. */
-const ofDirectMachine = ({ isKept, expiredAt, deletion, now }: DirectMachine): Disposition => {
+const ofDirectMachine = ({ isKept, endlesslyHeldSince, expiredAt, deletion, now }: DirectMachine): Disposition => {
+  if (endlesslyHeldSince != null && now - endlesslyHeldSince >= reminderMs) return 'review'
   if (isKept) return 'kept'
   if (deletion === null) return now < expiredAt ? 'in-use' : 'review'
   return !deletion.hasFailed && now - deletion.orderedAt < slowDeletionMs ? 'scheduled' : 'review'

@@ -116,7 +116,7 @@ export interface LeaseView {
   }
   /** When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be. */
   destroyedAt?: string
-  /** Only in a list, for a live lease that a hold protects from deletion. */
+  /** For a live lease that a hold protects from deletion. A coordinator sets it only in a list. */
   held?: boolean
   /** The type that the machine has, on a provider with types. */
   machineType?: string

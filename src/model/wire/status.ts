@@ -186,6 +186,8 @@ export interface FreezeView {
   createdAt: string
   /** Set on a new freeze if a backstop will destroy a machine anyway. */
   warning?: string
+  /** In direct mode, set if a deadline could not be moved: when that machine can be deleted. */
+  destroyedAt?: string
 }
 
 /** The result of one doctor check. */

@@ -172,8 +172,10 @@ export interface HoldView {
   /** null: until removed. */
   until: string | null
   removedAt: string | null
-  /** Set when a new hold targets a resource that has not been seen yet. */
+  /** What a new hold does not protect, or which deadline a removed one could not restore. */
   warning?: string
+  /** Set on a new hold that cannot keep a machine until its end: when that can be deleted. */
+  destroyedAt?: string
 }
 
 /** An orphan’s progress toward being eligible for deletion; null for other findings. */

@@ -43,12 +43,14 @@ export interface RelabelRequest extends Pick<DirectRequest, 'nowMs'> {
   labels: MovingLabels
   /** The labels retain the box, so also write them on a stopped machine that still has its disk. */
   evenIfStopped?: boolean
+  /** A hold has raised `expires_at`, so also write the labels if the cloud limits the machine's lifetime to less. */
+  evenIfLimited?: boolean
 }
 
 export type RelabelOutcome = Rated &
   (
     | /** Reads show the new labels, and the guard will not act on the old ones. `guardIsArmed` saves a read after a create. */
-      { kind: 'moved'; guardIsArmed?: boolean }
+      { kind: 'moved'; guardIsArmed?: boolean; /** With `evenIfLimited`: the limit, in ms. */ destroyedAt?: number }
     /** The box is gone, has stopped, or is being ended by its guard. This is not proof of absence. */
     | { kind: 'ended'; why: string }
     /** The resource is not the direct box that the identity names. Nothing was written. */

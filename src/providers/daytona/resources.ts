@@ -26,7 +26,7 @@ const originalName = ({ name, desiredState }: Described): string =>
 
 export const tokenOf = (sandbox: Described): string | null => /^leasehold-([0-9a-f]{32})$/.exec(originalName(sandbox))?.[1] ?? null
 
-const hasFailed = ({ state }: Described): boolean => state === 'error' || state === 'build_failed'
+export const hasFailed = ({ state }: Described): boolean => state === 'error' || state === 'build_failed'
 /**
  * Daytona never deletes a sandbox that has failed, before or during its deletion. It hides it from reads and ordinary listings, stops
  * metering it, and purges its record days later.

@@ -7,7 +7,7 @@ import { everyScope, freeze, listFreezes as list, unfreeze, type FreezeRow } fro
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireFull, requireOperator, type Actor } from '../../actor.ts'
-import { postponeForFreeze, restoreAfterFreeze } from '../../backstop/warnings.ts'
+import { postponeForFreeze, restoreAfterFreeze, shortfallFields } from '../../backstop/warnings.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
 import { auditOperator } from '../../operator-audit.ts'
@@ -50,8 +50,7 @@ export const addFreeze = async (context: EngineContext, actor: Actor, input: { s
     await auditOperator(tx, actor, { project: actor.project, scope }, { action: 'freeze', scope, reason })
     return frozen
   })
-  const warning = await postponeForFreeze(context, scope)
-  return { ...freezeView(row), ...(warning === null ? {} : { warning }) }
+  return { ...freezeView(row), ...shortfallFields(await postponeForFreeze(context, scope), Infinity) }
 }
 
 /** A token for one project sees `*` and the scopes of that project's backends. */
@@ -91,6 +90,6 @@ export const removeFreeze = async (context: EngineContext, actor: Actor, scope: 
     return frozen
   })
   context.signals.wake('remove')
-  await restoreAfterFreeze(context, scope)
-  return freezeView(row)
+  const warning = await restoreAfterFreeze(context, scope)
+  return { ...freezeView(row), ...(warning !== null && { warning }) }
 }

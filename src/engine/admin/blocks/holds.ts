@@ -5,13 +5,13 @@ import { LeaseholdError } from '../../../model/errors.ts'
 import type { HoldView } from '../../../model/wire/index.ts'
 import { wakeCleanupsOfHold } from '../../../store/cleanups.ts'
 import { appendEvents } from '../../../store/events.ts'
-import { holdById, insertHold, listHolds as list, removeHold as remove, type HoldRow } from '../../../store/holds.ts'
+import { holdById, putHold, listHolds as list, removeHold as remove, type HoldRow } from '../../../store/holds.ts'
 import { findInstance, unleasedByName } from '../../../store/instances.ts'
 import { findProject } from '../../../store/projects.ts'
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Tx } from '../../../store/store.ts'
 import { requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
-import { postponeForHold, restoreAfterHold } from '../../backstop/warnings.ts'
+import { endOfHold, postponeForHold, restoreAfterHold, shortfallFields } from '../../backstop/warnings.ts'
 import type { EngineContext } from '../../context.ts'
 import { findRecorded, findResource } from '../../explain/find-resource.ts'
 import { resolveLease } from '../../leases/index.ts'
@@ -25,6 +25,7 @@ import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
 import { uncoveredWarnings } from './hold-uncovered.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { requireScope } from '../access/scopes.ts'
+import { refuseEndlessHold } from './hold-endless.ts'
 
 export interface HoldInput {
   targetType: HoldView['targetType']
@@ -123,7 +124,7 @@ const withMeaning = async (context: EngineContext, actor: Actor, given: HoldInpu
 
 /**
  * A resource that was never seen can be held by name. The answer warns of that, of a deletion that has begun, and of a backstop that
- * could not be postponed.
+ * could not be postponed. It has `destroyedAt` if a machine can be deleted before the hold ends.
  * @throws LeaseholdError forbidden, not_found, bad_request
  */
 export const addHold = async (context: EngineContext, actor: Actor, given: HoldInput): Promise<HoldView> => {
@@ -140,7 +141,8 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
   const { row, seen } = await context.store.write(async (tx) => {
     const target = await targetOf(tx, actor, input, ownership)
     const until = input.durationSeconds == null ? null : tx.now + input.durationSeconds * 1000
-    const hold = await insertHold(tx, {
+    if (until === null && context.isCi) await refuseEndlessHold(tx, input.targetType, target.id)
+    const hold = await putHold(tx, {
       id: `hd_${uuidv7Hex(tx.now)}`,
       target_type: input.targetType,
       target_id: target.id,
@@ -153,7 +155,7 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
       event(
         tx,
         'hold.added',
-        { reason, until: isoOrNull(until) },
+        { reason, until: isoOrNull(hold.until_at) },
         { project: hold.project, actor: actor.name, targets: await targetsOf(tx, hold) },
       ),
     ])
@@ -162,16 +164,27 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
       tx,
       actor,
       { project: hold.project, scope },
-      { action: 'hold.add', hold: hold.id, targetType: hold.target_type, targetID: hold.target_id, reason, until: isoOrNull(until) },
+      {
+        action: 'hold.add',
+        hold: hold.id,
+        targetType: hold.target_type,
+        targetID: hold.target_id,
+        reason,
+        until: isoOrNull(hold.until_at),
+      },
     )
     return { row: hold, seen: name === null || exists || owners.length > 0 || (await wasSeen(tx, input.targetID, name)) }
   })
   const hold = holdView(row)
-  const unmoved = seen ? await postponeForHold(context, hold, origin) : notSeenYet(row.target_id)
+  const unseen = { warnings: [notSeenYet(row.target_id)], destroyedAt: Infinity }
+  const unmoved = seen ? await postponeForHold(context, hold, origin) : unseen
   const late = await context.store.read((session) => tooLateWarning(session, hold))
   const uncovered = await context.store.read((session) => uncoveredWarnings(session, hold, unrecorded))
-  const warning = [late, unmoved, ...uncovered].filter((one) => one !== null).join('; ')
-  return warning === '' ? hold : { ...hold, warning }
+  // In a busy project or account, some deletion is always under way.
+  const isTooLate = late !== null && hold.targetType !== 'project' && hold.targetType !== 'scope'
+  const warnings = [late ?? [], unmoved.warnings, uncovered].flat()
+  const destroyedAt = isTooLate ? await context.store.now() : unmoved.destroyedAt
+  return { ...hold, ...shortfallFields({ warnings, destroyedAt }, endOfHold(hold)) }
 }
 
 /** @param all include removed and expired holds */
@@ -236,6 +249,6 @@ export const removeHold = async (context: EngineContext, actor: Actor, given: st
   })
   context.signals.wake('remove')
   context.signals.wake('sweep')
-  await restoreAfterHold(context, holdView(row))
-  return holdView(row)
+  const warning = await restoreAfterHold(context, holdView(row))
+  return { ...holdView(row), ...(warning !== null && { warning }) }
 }
