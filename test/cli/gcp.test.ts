@@ -94,9 +94,11 @@ it.each([
   const end = Date.parse(creationTimestamp) + 1000 * Number(scheduling.maxRunDuration?.seconds)
   for (const line of [`hold add ${id} --reason test`, 'freeze --reason test', `stop ${id} --retain`]) {
     const { status, err } = await cli(line)
+    const fails = Number(isLimited && line.startsWith('hold'))
     const at = new RegExp(`${name} and its disk will be destroyed at (\\S+Z)`).exec(err)?.[1]
-    expect([line, status, at !== undefined, Math.floor((end - Date.parse(at)) / 3_600_000) === 0]).toEqual([line, 0, isLimited, isLimited])
+    expect([line, status, at !== undefined, Math.floor((end - Date.parse(at)) / 3_600_000) === 0]).toEqual([line, fails, isLimited, isLimited])
   }
+  expect(await cli(`hold add ${id} --reason short --for 10m`)).toMatchObject({ status: 0 })
 })
 
 it.each([

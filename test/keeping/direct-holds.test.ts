@@ -138,7 +138,7 @@ describe('a direct hold', () => {
 
   it('fails if its machine is already gone', async () => {
     const { lease, hold, cloud, pass } = await openWorld()
-    cloud.removeByHand(lease.cloudID)
+    cloud.end(lease.cloudID)
     pass(hourMs)
     expect(await hold()).toMatchObject({ status: 1, err: expect.stringContaining('has already ended') })
   })
