@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import type { BoxContext } from '../box/context.ts'
-import { checkCopy } from '../box/detached/check-copy.ts'
 import { copyOutOfStopped } from '../box/stopped-copy.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { noteCopied } from '../box/tree/copied.ts'
@@ -60,12 +59,7 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
   if (missing) throw usageError(`${missing.path}: no such file or folder on this machine`)
   const intoFolder = sources.length > 1 || destination.path.endsWith('/')
   const target = resolve(cli.io.folder, destination.path)
-  const copyEach = async (
-    context: BoxContext,
-    box: CopiedBox,
-    signal: AbortSignal,
-    copyOne: (path: string) => Promise<Copied>,
-  ): Promise<void> => {
+  const copyEach = async (context: BoxContext, box: CopiedBox, copyOne: (path: string) => Promise<Copied>): Promise<void> => {
     let files = 0
     for (const { path } of sources) {
       const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch((error: unknown) => {
@@ -76,15 +70,6 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
       if (!flags['quiet'] && !flags.json) cli.say(copied.summary)
       for (const warning of copied.warnings) cli.warn(warning)
     }
-    const incomplete =
-      from &&
-      (await checkCopy(
-        context,
-        box,
-        sources.map(({ path }) => path),
-        signal,
-      ))
-    if (incomplete) cli.warn(incomplete.why)
     cli.show(flags, { files }, () => '')
   }
   const inRunning = ({ handle, context, connection, signal }: UsedBox): Promise<void> => {
@@ -96,10 +81,10 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
       onCopiedIn: (sizes) => noteCopied(context, connection, sizes),
       intoFolder,
     }
-    return copyEach(context, connection, signal, (path) => (from ? copyOut(how, path, target) : copyIn(how, local(path), destination.path)))
+    return copyEach(context, connection, (path) => (from ? copyOut(how, path, target) : copyIn(how, local(path), destination.path)))
   }
   const fromStopped = ({ holder, lease: found }: LeaseHandle, access: Access, signal: AbortSignal): Promise<void> =>
-    copyEach(holder, { lease: found, access }, signal, (path) =>
+    copyEach(holder, { lease: found, access }, (path) =>
       copyOutOfStopped({ ...holder, access, protection: protectionOf(holder, found), intoFolder, signal }, path, target),
     )
   await useBox(cli, flags, lease, 'renew', inRunning, from ? fromStopped : undefined)

@@ -192,7 +192,6 @@ const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: A
         hasOtherRun: false,
         leftRunning: [],
         beganAt: '',
-        overwritten: part.overwritten,
       }),
     findOpen: () => Promise.resolve([]),
     source: (subfolder) => ({

@@ -45,7 +45,7 @@ export const define = (command: Command, cli: Cli): void => {
     .passThroughOptions()
     .option('--job <name>', "run this job of .leasehold.yml at the repository's root; arguments are appended to its command")
     .option('-d, --detach', 'start the command, print the lease and return; the lease then lives until its TTL')
-    .option('--replace', "with --detach and --id, stop the lease's running detached command first")
+    .option('--replace', "let the sync overwrite an uncollected job's files; with --detach, also stop the running command")
     .option('--timeout <duration>', "terminate the command's process group after this time, download, and exit 124", positiveDuration)
     .option('--id <id|slug>', 'run in an existing lease, which is not released afterwards')
     .option('--reclaim', "take over the lease's claim from another repository")
@@ -223,6 +223,7 @@ const prepareOptions = (options: RunOptions): Prepare => ({
   job: options.job,
   sync: options.sync,
   install: options.install,
+  replacesEdits: options.replace,
   claim: options.reclaim ? 'reclaim' : 'use',
   renewal: options.idleSeconds === undefined ? {} : { idleTimeoutSeconds: options.idleSeconds },
   connectTimeoutMs: options.connectTimeout,

@@ -1,13 +1,12 @@
 /** Saves the files of a detached command, and gathers the facts that decide what becomes of its lease. */
 import { type Inspection, leftRunningWarning } from '../box/detached/inspect.ts'
 import { type OpenFile, openFilesText } from '../box/detached/open-files.ts'
-import { findIncomplete } from '../box/detached/overwritten.ts'
-import { noteRead } from '../box/detached/record.ts'
+import { noteDownloaded, noteRead } from '../box/detached/record.ts'
 import type { DetachedResult } from '../box/detached/stopped.ts'
 import { BoxError } from '../box/errors.ts'
 import { getLease } from '../box/lease/get.ts'
 import { callersCheckout } from '../box/tree/pairing.ts'
-import { isCopiedWith, unsavedOf } from '../box/unsaved.ts'
+import { unsavedOf } from '../box/unsaved.ts'
 import { decideEnd, type EndFacts, type EndOfUse } from '../model/lease/end-of-use.ts'
 import { pathsToDownload, type Unsaved } from '../model/repo/unsaved.ts'
 import type { LeaseView } from '../model/wire/index.ts'
@@ -63,7 +62,7 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
   const entry = holder.claims.read(lease.id).kind === 'claim' ? await unsavedOf(holder, lease).open(unsaved) : undefined
   try {
     const job = await box.follow()
-    const { overwritten, leftRunning, beganAt } = await requireSameJob(box, job)
+    const { leftRunning, beganAt } = await requireSameJob(box, job)
     const name = job.job ?? job.program
     if (leftRunning.length > 0) holder.reporter.warn(leftRunningWarning(name, leftRunning))
     const findOpen = (): Promise<OpenFile[]> => box.findOpen({ subfolder, paths: wanted.paths })
@@ -74,19 +73,10 @@ export const collectJob = async (box: JobBox, wanted: Omit<DownloadOptions, 'mis
     const downloaded = await downloadResults(holder, source, { ...wanted, missing })
     const { downloads, absent = [] } = downloadLeftovers(downloaded, wanted.paths)
     unsaved = downloads.length === 0 ? null : { kind: 'download', paths: below(subfolder, downloads), absent: below(subfolder, absent) }
-    const isWanted = isCopiedWith(holder, source.box, below(subfolder, wanted.paths))
-    const incomplete = findIncomplete(
-      lease.id,
-      name,
-      overwritten.filter(({ path }) => isWanted(path)),
-    )
-    if (incomplete) {
-      const paths = [...below(subfolder, downloads), ...incomplete.archives]
-      if (paths.length > 0) unsaved = { kind: 'download', paths, absent: below(subfolder, absent) }
-      throw new BoxError('transfer_failed', `${incomplete.why}${incomplete.archives.length > 0 ? thenDelete(lease) : ''}`)
-    }
     const open = downloaded.state === 'saved' && openBefore.length === 0 ? await findOpen() : openBefore
     if (open.length > 0 && leftRunning.length === 0) holder.reporter.warn(`${openFilesText(open)}, so the download may be incomplete`)
+    if (downloaded.state === 'saved' && leftRunning.length + open.length === 0)
+      noteDownloaded(holder, lease, job.id, below(subfolder, wanted.paths))
     return { job, downloaded, leftRunning, open }
   } finally {
     entry?.close(unsaved)

@@ -81,7 +81,7 @@ export interface BoxProcess {
 export interface DetachOptions extends Pick<SpawnOptions, 'env' | 'signal'> {
   /** Stops a detached command that is still running. */
   replace?: boolean
-  /** Declares a server, so a `sync` leaves only the files that are open for writing. Otherwise it is a job, whose changed files stay. */
+  /** Declares a server, so a `sync` leaves only the files that are open for writing. Otherwise it is a job: until `syncBack` collects it, a `sync` throws if it would replace a file that changed in the box. */
   server?: boolean
 }
 
@@ -105,6 +105,8 @@ export interface SyncOptions extends Abortable {
   env?: Readonly<Record<string, string>>
   /** Runs that command in a `process` box without a stored approval. */
   trust?: boolean
+  /** Archives and replaces the files of a job that has ended, even if it was not collected. Fails while the job runs. */
+  replace?: boolean
 }
 
 export interface SyncResult {
@@ -163,17 +165,11 @@ export interface Box extends AsyncDisposable {
   writeFile(path: string, content: string | Uint8Array, options?: Abortable & { inPlace?: boolean }): Promise<void>
   /** Sends the git work tree that contains `folder`, and installs its dependencies. The folder's copy becomes the working folder. */
   sync(folder?: string, options?: SyncOptions): Promise<SyncResult>
-  /**
-   * Applies the box's edits to the work tree that contains `folder`: by default that of the last `sync`, or the current one.
-   * If a sync has replaced files of a job that has ended, the first call applies the other edits and then fails with `transfer_failed`.
-   */
+  /** Applies the box's edits to the work tree that contains `folder`: by default that of the last `sync`, or the current one. */
   syncBack(options?: Abortable & { folder?: string }): Promise<SyncBackResult>
   /** Copies a local file or folder into a folder of the box. */
   upload(source: string, folder?: string, options?: Abortable): Promise<void>
-  /**
-   * Copies a file, a folder or the matches of a pattern into a local folder.
-   * If a sync replaced an ended job's file among them, it then throws, or warns in a reused box.
-   */
+  /** Copies a file, a folder or the matches of a pattern into a local folder. */
   download(source: string, folder?: string, options?: Abortable): Promise<void>
   /** Forwards a local port, by default a free one, to the box's loopback interface. `signal` closes the tunnel. */
   tunnel(port: number, options?: Abortable & { localPort?: number }): Promise<BoxTunnel>

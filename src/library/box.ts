@@ -22,7 +22,6 @@ import { checkKeys, checkNumber, checkSeconds } from './checks.ts'
 import { exec, spawn } from './commands.ts'
 import { detachedOf } from './detached.ts'
 import { unsavedDownloads } from './downloads.ts'
-import { editRecorder } from './edits.ts'
 import { publicError } from './errors.ts'
 import { filesOf } from './files.ts'
 import type { Use } from './use.ts'
@@ -91,7 +90,6 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     subfolder: opening.cwd ?? '',
     variables: opening.variables,
     replacements: watchReplacements(inUse.connection, inUse.ended),
-    edits: editRecorder(handle.holder, inUse.connection),
     calls: 0,
     syncBackFailure: 'none',
     failedDownloads: new Map(),

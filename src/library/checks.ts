@@ -119,8 +119,8 @@ export const checkFlags = (options: object, ...names: string[]): void => {
 }
 
 export const checkSyncOptions = (options: SyncOptions): void => {
-  checkKeys(options, ['exclude', 'git', 'install', 'env', 'trust', 'signal'])
-  checkFlags(options, 'git', 'install', 'trust')
+  checkKeys(options, ['exclude', 'git', 'install', 'env', 'trust', 'replace', 'signal'])
+  checkFlags(options, 'git', 'install', 'trust', 'replace')
   for (const pattern of [options.exclude ?? []].flat()) checkPath('each pattern of exclude', pattern)
 }
 

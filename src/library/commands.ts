@@ -64,9 +64,7 @@ export const exec = async (use: Use, words: readonly string[], options: ExecOpti
   const stdin = options.input === undefined ? null : Readable.from([checkBytes('input', options.input)])
   const [out, err] = [keepTail(limit), keepTail(limit)]
   const stdio = { stdin, stdout: out.stream, stderr: err.stream }
-  const exit = await use.call(options.signal, 'start_failed', (signal) =>
-    use.edits.around(use.synced?.folder ?? use.context.folder, signal, () => run(use, command, stdio, signal)),
-  )
+  const exit = await use.call(options.signal, 'start_failed', (signal) => run(use, command, stdio, signal))
   return { ...exit, stdout: out.text(), stderr: err.text(), truncated: out.isCut() || err.isCut() }
 }
 

@@ -14,7 +14,7 @@ export const detachedOf = (use: Use): Pick<Box, 'startDetached' | 'logs' | 'kill
     const start = { words: checkWords(command), variables: { ...use.variables, ...checkVariables(options.env) }, subfolder: use.subfolder }
     await use.call(options.signal, 'start_failed', async (signal) => {
       const ifRunning = options.replace ? 'replace' : 'fail'
-      await replaceDetached(use.context, use.connection, { ...start, purpose, ifRunning, signal }).finally(() => use.edits.expectJob())
+      await replaceDetached(use.context, use.connection, { ...start, purpose, ifRunning, signal })
       await use.handle.keepUntilTtl()
     })
   },

@@ -1,7 +1,6 @@
 /** Tracks a program's failed downloads, so that `await using` does not delete their only copy. */
 import { posix } from 'node:path'
-import { checkCopy } from '../box/detached/check-copy.ts'
-import { BoxError, hasCode } from '../box/errors.ts'
+import { hasCode } from '../box/errors.ts'
 import type { Copied } from '../box/transfer/copy.ts'
 import { isCopiedWith, noteFetched, unsavedOf } from '../box/unsaved.ts'
 import { messageOf } from '../client/errors.ts'
@@ -19,24 +18,7 @@ const noteFailure = ({ context, handle: { lease }, failedDownloads }: Use, path:
   }
 }
 
-/** Only warns beside a running command, which may be a server, and in a reused box, where later commands write the same files. */
-const requireComplete = async (use: Use, path: string, given: AbortSignal | undefined): Promise<void> => {
-  const incomplete = await use.call(given, 'transfer_failed', (signal) => checkCopy(use.context, use.connection, [path], signal))
-  if (incomplete === null) return
-  if (incomplete.job === 'running' || use.handle.lease.reuse !== undefined) return use.context.reporter.warn(incomplete.why)
-  if (incomplete.job === 'unknown') noteFailure(use, path)
-  const unsaved = new Set(unsavedDownloads(use))
-  const wasCopied = isCopiedWith(use.context, use.connection, [path])
-  for (const archive of incomplete.archives) if (!unsaved.has(archive) && !wasCopied(archive)) noteFailure(use, archive)
-  throw new BoxError('transfer_failed', `the files were downloaded, but ${incomplete.why}`)
-}
-
-export const trackDownload = async (
-  use: Use,
-  source: string,
-  signal: AbortSignal | undefined,
-  download: () => Promise<Copied>,
-): Promise<void> => {
+export const trackDownload = async (use: Use, source: string, download: () => Promise<Copied>): Promise<void> => {
   const { context, connection, failedDownloads } = use
   const path = /^(\/|~\/|~$)/.test(source) ? source : posix.join(use.subfolder, source)
   const copied = await download().catch(async (error: unknown) => {
@@ -48,7 +30,6 @@ export const trackDownload = async (
   const wasCopied = isCopiedWith(context, connection, [path])
   for (const failed of failedDownloads.keys()) if (wasCopied(failed)) failedDownloads.delete(failed)
   if (copied.isWhole !== false) await noteFetched(context, connection, [path])
-  await requireComplete(use, path, signal)
 }
 
 /** The paths of this program's failed downloads that no caller has fetched since. */

@@ -6,7 +6,6 @@ import { BoxError, invalidInput } from '../box/errors.ts'
 import { restoreIdleTimeout } from '../box/idle-timeout.ts'
 import { type Copied, type Copy, copyIn, copyOut } from '../box/transfer/copy.ts'
 import { readBoxFile } from '../box/transfer/read-file.ts'
-import { returnedText } from '../box/transfer/report.ts'
 import { writeBoxFile } from '../box/transfer/write-file.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { stateFolder } from '../box/tree/box-list.ts'
@@ -66,18 +65,18 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<Sync
     const git = options.git ?? defaults.sync === 'git'
     const settings = { git, excludes, limitBytes: defaults.syncLimit }
     use.variables = { ...gitVariables(connection, git), ...use.variables }
-    const { subfolder, record, recordEdits } = await prepareTree(use.handle, connection, {
+    const { subfolder, record } = await prepareTree(use.handle, connection, {
       folder,
       sync: settings,
       install: install || undefined,
       variables: { ...use.variables, ...variables },
       isLibrary: true,
+      replacesEdits: options.replace,
       turn: use.calls === 1 ? 'first' : 'later',
       signal,
     })
     use.subfolder = isLocal ? folder : subfolder
     if (record) use.synced = { folder, settings, record }
-    if (recordEdits) use.edits.expectJob()
     await restoreIdleTimeout(use.context, connection.lease)
     return { left: record?.spared.toSorted() ?? [] }
   })
@@ -103,12 +102,7 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
       })
       if ('refusal' in returned) throw new BoxError('transfer_failed', `nothing was synced back: ${returned.refusal}. ${byHand}`)
       await restoreIdleTimeout(use.context, use.connection.lease)
-      const { written, deleted, conflicts, savedTo, notReturned, backups, summary, incomplete } = returned
-      if (incomplete) {
-        // This keeps `await using` from deleting the archives.
-        for (const archive of incomplete.archives) use.failedDownloads.set(archive, 'recorded')
-        throw new BoxError('transfer_failed', `${returnedText(returned, 'file') ?? 'no file was synced back'}, but ${incomplete.why}`)
-      }
+      const { written, deleted, conflicts, savedTo, notReturned, backups, summary } = returned
       return { written, deleted, conflicts, savedTo, notReturned, backups, message: summary }
     })
   },
@@ -139,7 +133,7 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
   async download(source, folder = '.', options = {}) {
     const local = resolve(checkPath('the folder', folder))
     checkKeys(options, ['signal'])
-    await trackDownload(use, checkPath('the source', source), options.signal, async () => {
+    await trackDownload(use, checkPath('the source', source), async () => {
       if (existsSync(local) && !statSync(local).isDirectory())
         throw invalidInput(`${local} is not a folder on this machine; name the folder to download into`)
       return await copy(use, options, (how) => copyOut(how, source, local))

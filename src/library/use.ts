@@ -7,7 +7,6 @@ import type { SyncRecord } from '../box/tree/record.ts'
 import type { Replacements } from '../box/tree/replacements.ts'
 import type { Surroundings } from '../leasing/caller.ts'
 import type { LeaseHandle } from '../leasing/handle.ts'
-import type { EditRecorder } from './edits.ts'
 
 export interface Use {
   handle: LeaseHandle
@@ -25,7 +24,6 @@ export interface Use {
   /** By path in the box. `unrecorded`: it has no entry among the unsaved results. */
   failedDownloads: Map<string, 'recorded' | 'unrecorded'>
   replacements: Replacements
-  edits: EditRecorder
   /** How many of the caller's calls have started, the current one included. */
   calls: number
   /** `BoxUse.call` with public errors. @param code for a failure that has none */

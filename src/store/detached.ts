@@ -10,6 +10,10 @@ export interface DetachedNote {
   state: 'unread' | 'read'
   /** Only in a box that all branches share. Empty if the branch is unknown. */
   branch?: string
+  /** Versions up to 0.9 did not record it. */
+  role?: 'job' | 'server'
+  /** The paths and patterns that `logs --download` saved after the job's end. */
+  downloaded?: string[]
 }
 
 export interface DetachedRecord {

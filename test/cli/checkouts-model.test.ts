@@ -212,30 +212,30 @@ const besideStep = fc.record({
   paths: fc.tuple(fc.constantFrom(...tracked), fc.constantFrom(...tracked)),
 })
 
-it.each(syncSeeds.flatMap((seed) => ['server', 'job'].map((role) => [role, seed])))(
-  "beside a detached %s, a run sees the checkout's files or is warned, and none of that command's bytes are lost (seed %i)",
+it.each(syncSeeds)(
+  "beside a server, a run sees the checkout's files or is warned, and none of that command's bytes are lost (seed %i)",
   { timeout: 120_000 * patience },
-  async (role, seed) => {
+  async (seed) => {
     const world = openWorld(seed)
     const { there, checkouts } = world
     const [checkout] = checkouts
     const { folder } = checkout
     sh(folder, `echo same | tee ${tracked.join(' ')}; git add .`)
     const script = `exec 7>> open; touch ../up; while [ -d ${there} ]; do sleep 0.1; done`
-    await checkout.detach(script, { purpose: { role, downloads: ['result'] } })
+    await checkout.detach(script, { purpose: { role: 'server', downloads: ['result'] } })
     await until(() => fs.existsSync(join(there, '../up')), 'the file is open')
     /** What the detached command wrote, and those of its contents that no sync may replace. */
     const written = new Set()
     const mustStay = new Set()
     const isClaimed = (name) => name === 'open' || name === 'result'
-    const write = (name, when) => {
+    const write = (name) => {
       sh(there, `echo written-${written.size} > ${name}`)
       const content = filesIn(there)[name]
       written.add(content)
-      if (isClaimed(name) || (role === 'job' && when === 'between')) mustStay.add(content)
+      if (isClaimed(name)) mustStay.add(content)
     }
     for (const [at, { first, action, meanwhile, paths }] of fc.sample(besideStep, { seed, numRuns: 12, unbiased: true }).entries()) {
-      if (first === 'write') write(paths[0], 'between')
+      if (first === 'write') write(paths[0])
       if (first === 'edit' && !isClaimed(paths[0]) && !mustStay.has(filesIn(there)[paths[0]])) world.change(folder, { path: paths[0] })
       const [home, before] = [filesIn(folder), filesIn(there)]
       let seen
@@ -245,7 +245,7 @@ it.each(syncSeeds.flatMap((seed) => ['server', 'job'].map((role) => [role, seed]
         if (isClaimed(paths[1]) && meanwhile === 'edit') return
         if (mustStay.has(seen[paths[1]]) || meanwhile === 'nothing') return
         if (meanwhile === 'edit') world.change(there, { path: paths[1] })
-        else if (action === 'run') write(paths[1], 'during')
+        else if (action === 'run') write(paths[1])
       }
       const { said } = await checkout[action](':', { during })
       const named = (pattern) => pattern.exec(said)?.[1].split(', ') ?? []
@@ -266,70 +266,87 @@ it.each(syncSeeds.flatMap((seed) => ['server', 'job'].map((role) => [role, seed]
 
 const jobStep = fc.record({
   caller: fc.constantFrom('run', 'library'),
-  /** What the job does to its next file, and when. */
-  change: fc.constantFrom('write', 'write', 'write', 'delete'),
-  when: fc.constantFrom('before', 'during', 'during', 'never'),
-})
-const jobRound = fc.record({
-  steps: fc.array(jobStep, { minLength: 2, maxLength: 3 }),
-  starter: fc.constantFrom('run', 'library'),
-  collector: fc.constantFrom('fetch', 'library'),
-  syncsAfterEnd: fc.constantFrom(false, false, true),
+  /** `row`: the job appends to a file. `late row`: it does so during a command. `format`: a command edits a file and returns nothing. */
+  event: fc.constantFrom('row', 'row', 'late row', 'delete', 'format', 'end', 'kill', 'next job', 'next job', 'fetch', 'edit'),
+  path: fc.constantFrom('a', 'b', 'declared', 'open'),
+  /** Whether the user follows the advice of a stop at once. */
+  fetches: fc.boolean(),
 })
 
 it.each(syncSeeds)(
-  "a job's first collection succeeds only if it is complete, and no sync hides an earlier command's edit (seed %i)",
+  "nothing that a job wrote before its collection is lost, and no run sees a file that differs from the checkout's unless it is skipped (seed %i)",
   { timeout: 120_000 * patience },
   async (seed) => {
     const { there, checkouts } = openWorld(seed)
     const [checkout] = checkouts
     const { folder } = checkout
-    const box = checkout.library()
-    const use = async (caller, script) => {
-      if (caller === 'run') return expect(await checkout.run(script)).toMatchObject({ status: 0 })
-      await box.sync()
-      return expect(await box.exec(script)).toMatchObject({ exitCode: 0 })
+    const spares = Array.from({ length: 40 }, (_, at) => `spare-${at}`)
+    sh(folder, `echo same | tee a b declared open linted mine ${spares.join(' ')}; git add .`)
+    // The job runs each order that it finds, until one ends it.
+    const script = `exec 7>> open; while [ -d ${there} ]; do if [ -e ../order ]; then . ../order; rm ../order; fi; sleep 0.02; done`
+    const order = (text) => `echo '${text}' > ../next; mv ../next ../order; while [ -e ../order ]; do sleep 0.02; done`
+    const [rows, deleted] = [[], []]
+    let job = { isRunning: false, skipped: [] }
+    const fetch = async (caller) => {
+      if (caller === 'run') expect(await checkout.fetch()).toMatchObject({ state: 'saved' })
+      else expect(await checkout.library().syncBack()).toMatchObject({ conflicts: [] })
     }
-    for (const [round, plan] of fc.sample(jobRound, { seed, numRuns: 4, unbiased: true }).entries()) {
-      const context = `round ${round}: ${JSON.stringify(plan)}`
-      const names = plan.steps.map((_, at) => `part-${round}-${at}`)
-      sh(folder, `echo same | tee ${names.join(' ')} linted; git add .`)
-      // The job runs each order that it finds, until one ends it.
-      const job = `while [ -d ${there} ]; do if [ -e ../order ]; then . ../order; rm ../order; fi; sleep 0.02; done`
-      const order = (script) => `echo '${script}' > ../next; mv ../next ../order; while [ -e ../order ]; do sleep 0.02; done`
-      await box.sync()
-      await (plan.starter === 'run' ? checkout.detach(job) : box.startDetached(job))
-      const results = {}
-      for (const [at, { caller, change, when }] of plan.steps.entries()) {
-        const work = order(change === 'write' ? `echo result > ${names[at]}` : `rm ${names[at]}`)
-        if (when !== 'never') results[names[at]] = change === 'write' ? 'result\n' : undefined
-        if (when === 'before') sh(there, work)
-        await use(caller, when === 'during' ? work : ':')
-        if (when !== 'never') continue
-        await use(caller, 'echo fixed > linted')
-        await use(caller, 'grep -x same linted')
-      }
-      sh(there, order('rm ../order; exit'))
-      await until(async () => (await box.logs()).state === 'ended', 'the job ends')
-      if (plan.syncsAfterEnd) await use(plan.starter, ':')
-      const collect = async () => {
-        if (plan.collector === 'fetch') return (await checkout.fetch()).why ?? null
-        // A library caller that missed another sync gets a conflict instead.
-        return checkout
-          .library()
-          .syncBack()
-          .then(
-            () => null,
-            ({ message }) => message,
-          )
-      }
-      const failure = await collect()
-      const home = filesIn(folder)
-      const missing = Object.keys(results).filter((name) => home[name] !== results[name])
-      const wasLinted = plan.steps.some(({ when }) => when === 'never')
-      expect(failure?.match(/(?<=a sync replaced .*)part-\d+-\d+/g)?.toSorted() ?? [], `${context}: ${failure}`).toEqual(missing)
-      expect(failure !== null, context).toBe(missing.length > 0 || wasLinted)
-      expect(await collect(), context).toBeNull()
+    /** @returns false after a stop, which must have changed nothing */
+    const synced = async (syncing) => {
+      const before = filesIn(there)
+      const stop = await syncing().then(
+        () => null,
+        (error) => error,
+      )
+      if (stop) expect([stop.message, filesIn(there)]).toEqual([expect.stringContaining('because the job sh'), before])
+      return stop === null
     }
+    const run = (caller, command) =>
+      synced(async () => {
+        const box = checkout.library()
+        const copyFirst = `rm -rf ../seen; cp -R . ../seen; ${command}`
+        await (caller === 'run' ? checkout.run(copyFirst) : box.sync().then(() => box.exec(copyFirst)))
+        const wrong = differing(filesIn(folder), filesIn(join(there, '../seen')))
+        expect(wrong.filter((name) => !(job.isRunning && job.skipped.includes(name)))).toEqual([])
+      })
+    const end = async (how) => {
+      const box = checkout.library()
+      if (job.isRunning && how === 'kill') await box.killDetached()
+      else if (job.isRunning) sh(there, order('rm ../order; exit'))
+      await until(async () => (await box.logs())?.state !== 'running', 'the job ends')
+      job.isRunning = false
+    }
+    const start = async (caller) => {
+      const box = checkout.library()
+      const purpose = { role: 'job', downloads: ['declared'] }
+      await (caller === 'run' ? checkout.detach(script, { purpose }) : box.sync().then(() => box.startDetached(script)))
+      sh(there, order(':'))
+      job = { isRunning: true, skipped: caller === 'run' ? ['open', 'declared'] : ['open'] }
+    }
+    const play = async ({ caller, event, path: name, fetches }, at) => {
+      if (event === 'fetch') await fetch(caller)
+      if (event === 'end' || event === 'kill') await end(event)
+      else if (event === 'next job' || !job.isRunning) {
+        await end('end')
+        if (!(await synced(() => start(caller)))) await fetch(caller).then(() => start(caller))
+      }
+      if (event === 'edit') sh(folder, `echo edit-${at} >> mine`)
+      const append = order(`echo row-${at} ${name === 'open' ? '>&7' : `>> ${name}`}`)
+      if (event === 'row' || event === 'late row') rows.push([name, `row-${at}`])
+      if (event === 'row') sh(there, append)
+      if (event === 'delete') deleted.push(spares[at])
+      if (event === 'delete') sh(there, order(`rm ${spares[at]}`))
+      const command = { 'late row': append, format: `echo format-${at} >> linted` }[event] ?? ':'
+      if ((await run(caller, command)) || (!fetches && command === ':')) return
+      await fetch(caller)
+      expect(await run(caller, command), 'a run after the fetch').toBe(true)
+    }
+    await start('run')
+    for (const [at, next] of fc.sample(jobStep, { seed, numRuns: 20, unbiased: true }).entries())
+      await expect(play(next, at), `step ${at}: ${JSON.stringify(next)}`).resolves.toBeUndefined()
+    await end('end')
+    await fetch('run')
+    const home = filesIn(folder)
+    expect([rows.filter(([name, row]) => !home[name].split('\n').includes(row)), deleted.filter((name) => name in home)]).toEqual([[], []])
   },
 )

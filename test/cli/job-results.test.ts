@@ -1,9 +1,9 @@
-/** What a fetch and the library report about a job's files that a sync has replaced. A folder of this machine is the box. */
+/** When a job counts as collected, and what a sync does until then. A folder of this machine is the box. */
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
 import { until } from '../support/until.ts'
-import { sh } from './boxes/checkout.ts'
+import { filesIn, sh } from './boxes/checkout.ts'
 import { localBox } from './boxes/local.ts'
 import { runnerAt, standInLease } from './boxes/runner.ts'
 
@@ -21,140 +21,139 @@ beforeEach(() => {
 })
 afterEach(() => remove())
 
-describe('a fetch after the end of a job', () => {
-  const untilGo = 'until [ -e ../go ]; do sleep 0.05; done'
-  const ended = (job) => until(async () => !(await job.read(1)).isRunning, 'the job ends')
+const ended = (job) => until(async () => !(await job.read(1)).isRunning, 'the job ends')
+const server = { purpose: { role: 'server', downloads: [] } }
+const expectStop = async (names, syncing = () => runner.run(':')) => {
+  const before = filesIn(there)
+  await expect(syncing()).rejects.toThrow(`cannot replace ${names}, which changed in the box, because the job sh`)
+  expect(filesIn(there)).toEqual(before)
+}
 
-  it('returns the rest, and fails once for a file that another run claimed', async () => {
-    const job = await runner.detach(`${untilGo}; echo job > a; until [ -e ../on ]; do sleep 0.05; done; echo job > b`)
-    await runner.run('touch ../go; until grep -q job a; do sleep 0.05; done')
-    await runner.run(':')
-    expect((await runner.fetch()).state).toBe('saved')
-    inBox('touch ../on')
-    await ended(job)
-    const named = expect.stringMatching(/a sync replaced a, .*replaced-1\.tar/)
-    expect(await runner.fetch()).toMatchObject({ state: 'final', said: named })
-    expect([home('cat a b'), runner.unsaved()]).toMatchObject(['old\njob\n', [{ paths: ['.leasehold-tree/replaced-1.tar'] }]])
-    expect(await runner.fetch()).toMatchObject({ state: 'saved', said: named })
-    await runner.library().download('.leasehold-tree/replaced-1.tar', join(root, 'saved'))
-    expect((await runner.fetch()).said).not.toContain('replaced')
-  })
-
+describe('after the end of a job', () => {
   it.each([
-    ['echo job > a', 'a'],
-    ['rm a', 'a (deleted)'],
-    ['(sleep 0.3; echo job > a) > /dev/null 2>&1 &', 'a'],
-  ])('fails if a later run has undone "%s"', async (script, name) => {
+    ['echo job > a', 'a', ' M a\n'],
+    ['rm a', 'a (deleted)', ' D a\n'],
+  ])('a sync stops at "%s" until a fetch, and then archives edits again', async (script, name, status) => {
     await ended(await runner.detach(script))
-    await runner.run(':')
-    expect(await runner.fetch()).toMatchObject({ state: 'final', said: expect.stringContaining(`a sync replaced ${name}, which`) })
+    await expectStop(name)
+    expect([(await runner.fetch()).state, home('git status --short')]).toEqual(['saved', status])
+    await runner.run('echo formatted > b')
+    expect((await runner.run(':')).said).toContain('replaced edits that were made in the box: b.')
   })
 
-  const startWorker = async () => {
-    const rest = `until [ -e ../on ] || [ ! -d ${root} ]; do sleep 0.05; done; echo last >&7; exec 7>&-; touch ../closed`
-    const worker = `touch ../up; ${untilGo}; exec 7> a; echo row >&7; ${rest}`
-    await ended(await runner.detach(`setsid sh -c '${worker}' > /dev/null 2>&1 & until [ -e ../up ]; do sleep 0.05; done`))
-    inBox('sleep 0.05; touch ../go; until grep -q row a; do sleep 0.05; done; echo formatted > b')
-    return () => inBox('touch ../on; until [ -e ../closed ]; do sleep 0.05; done')
-  }
+  it('a sync stops at commits until a fetch has saved them', async () => {
+    const sync = { git: true }
+    await ended(await runner.detach('git -c user.name=job -c user.email=job@example.com commit -qm job --allow-empty', { sync }))
+    home('git commit -qm mine --allow-empty')
+    await expectStop('.git', () => runner.run(':', { sync }))
+    await runner.fetch({ sync })
+    await runner.run(':', { sync })
+  })
 
-  it('returns all rows of a worker that has outlived the job, because no sync replaces its open file', async () => {
-    const finishWorker = await startWorker()
+  it('a fetch does not collect it while a worker has a synced file open', async () => {
+    const rest = `until [ -e ../on ] || [ ! -d ${root} ]; do sleep 0.05; done; echo last >&7; exec 7>&-; touch ../closed`
+    const worker = `exec 7> a; echo row >&7; touch ../up; ${rest}`
+    await ended(await runner.detach(`setsid sh -c '${worker}' > /dev/null 2>&1 & until [ -e ../up ]; do sleep 0.05; done`))
     expect((await runner.run(':')).said).toMatch(/did not replace a, which sh \(process \d+\) has open for writing/)
-    expect(inBox('cat b')).toBe('old\n')
     expect((await runner.fetch()).said).toContain('still has a open for writing')
-    expect(runner.unsaved()).toHaveLength(1)
-    finishWorker()
+    await runner.fetch()
+    inBox('touch ../on; until [ -e ../closed ]; do sleep 0.05; done')
+    await expectStop('a')
     expect([(await runner.fetch()).state, home('cat a'), runner.unsaved()]).toEqual(['saved', 'row\nlast\n', []])
   })
 
-  it("fails if a sync has replaced a worker's file that the sync before had left", async () => {
-    const finishWorker = await startWorker()
+  it('a server takes over its protection only if it starts without a sync', async () => {
+    await ended(await runner.detach('echo job > a'))
+    await runner.detach(untilTestEnds(), { ...server, sync: null })
+    await runner.detach(untilTestEnds(), { ...server, sync: null, ifRunning: 'replace' })
+    await expectStop('a')
+    await runner.fetch()
+    await runner.run('echo formatted > b')
     await runner.run(':')
-    finishWorker()
+    await runner.detach(':', { ifRunning: 'replace' }).then(ended)
+    await runner.detach(untilTestEnds(), server)
+    await runner.run('echo formatted > b')
     await runner.run(':')
-    expect(await runner.fetch()).toMatchObject({ state: 'final', said: expect.stringContaining('a sync replaced a, which') })
+    expect(inBox('cat a b')).toBe('job\nold\n')
   })
 
-  it('succeeds after changes from before and after the job, and after those beside a server', async () => {
-    await runner.run('echo before > a; sleep 0.05')
-    await ended(await runner.detach(':', { sync: null }))
-    inBox('sleep 0.05; echo after > b')
-    await runner.run('echo formatted > a; rm b')
+  it("another checkout's sync stops too, and is not advised to fetch", async () => {
+    const [lease, box] = [standInLease(), localBox(there, { PATH: process.env.PATH, HOME: root })]
+    sh(root, 'git clone -q home second')
+    await ended(await runnerAt(join(root, 'home'), lease, box).detach('echo job > a'))
+    const other = runnerAt(join(root, 'second'), lease, box)
+    await expect(other.run(':')).rejects.toThrow(/A fetch is not possible.*leasehold cp box:a .*add --replace/)
+    await other.run(':', { replacesEdits: true })
+    expect(inBox('cat a; tar -xOf .leasehold-tree/replaced-1.tar')).toBe('old\njob\n')
+  })
+})
+
+describe('beside a running job', () => {
+  it('a conflict lets the next sync replace only the content that it has copied', async () => {
+    await runner.detach(untilTestEnds())
+    inBox('echo box > a')
+    home('echo mine > a')
+    expect((await runner.fetch()).edits).toBe('conflict')
+    inBox('echo later >> a')
+    await expectStop('a')
+    await runner.fetch()
     await runner.run(':')
-    expect((await runner.fetch()).state).toBe('saved')
-    await ended(await runner.detach('echo served > a', { purpose: { role: 'server', downloads: [] } }))
+    expect([inBox('cat a'), sh(runner.backups, 'grep -rh later')]).toEqual(['mine\n', 'later\n'])
+  })
+
+  it("a fetch copies the job's new files without returning them, so that their growth stops no sync", async () => {
+    await runner.detach(untilTestEnds())
+    inBox('echo line > log; echo fixed > a')
+    expect((await runner.fetch()).said).toContain('did not return log (left for a running command)')
+    expect([home('git status --short'), sh(runner.backups, 'cat */changed/log')]).toEqual([' M a\n', 'line\n'])
+    inBox('echo more >> log')
     await runner.run(':')
-    expect((await runner.fetch()).state).toBe('saved')
+  })
+
+  it('a watch skips its files until a fetch, and sends the others', async () => {
+    await runner.detach(untilTestEnds())
+    const has = (path, text) => until(() => inBox(`cat ${path}`) === `${text}\n`, `the box has ${text} in ${path}`)
+    const during = async () => {
+      inBox('echo job > a')
+      home('echo mine > a; echo one > b')
+      await has('b', 'one')
+      expect(inBox('cat a')).toBe('job\n')
+      await runner.fetch()
+      await has('a', 'mine')
+    }
+    const { said } = await runner.run(':', { watch: { tuning: { scanMs: 50 } }, during })
+    expect([said.match(/--watch skipped a,/g).length, sh(runner.backups, 'cat */changed/a')]).toEqual([1, 'job\n'])
+  })
+
+  it('a sync stops at an open file that the box does not show', async () => {
+    const box = localBox(there, { PATH: process.env.PATH, HOME: root })
+    const withoutProc = { ...box, open: (words) => box.open(words.map((word) => word.replaceAll('/proc/[0-9]*', '/no-proc/[0-9]*'))) }
+    runner = runnerAt(join(root, 'home'), standInLease(), box, () => withoutProc)
+    await runner.detach(`exec 7>> a; echo row >&7; touch ../up; ${untilTestEnds()}`)
+    inBox('until [ -e ../up ]; do sleep 0.05; done')
+    await expectStop('a')
   })
 })
 
 describe('the library', () => {
-  it.each([false, true])('replaces the edits of exec beside a detached command (server: %s), and returns what it left', async (server) => {
+  it('replaces an edit beside a declared server', async () => {
     const box = runner.library()
     await box.sync()
-    await box.startDetached(untilTestEnds(), { server })
-    inBox('echo first > results')
-    await box.exec('echo fixed > a; echo more >> results')
-    await box.exec('echo fixed > b')
-    home('echo mine > b')
-    expect(await box.sync()).toEqual({ left: server ? [] : ['results'] })
-    expect([inBox('cat a b'), box.lines.join().includes('"server: true"')]).toEqual(['old\nmine\n', !server])
+    await box.startDetached(untilTestEnds(), { server: true })
+    await box.writeFile('a', 'fixed\n')
+    expect([await box.sync({ replace: true }), inBox('cat a')]).toEqual([{ left: [] }, 'old\n'])
   })
 
-  it.each([undefined, 'dev'])('reports the download of a replaced result, and fails after the job unless reused (%s)', async (reuse) => {
-    const local = localBox(there, { PATH: process.env.PATH, HOME: root })
-    const box = runnerAt(join(root, 'home'), { ...standInLease(), reuse }, local).library()
-    const download = (path) => box.download(path, join(root, 'saved'))
-    const warnings = () => box.lines.filter((line) => line.includes('a sync replaced results')).length
+  it('throws beside an undeclared one, and replaces the edit only on request and after its end', async () => {
+    const box = runner.library()
     await box.sync()
     await box.startDetached(untilTestEnds())
-    await box.exec('echo rows > results')
-    await box.sync()
-    await download('results')
-    expect(warnings()).toBe(1)
-    await box.killDetached()
-    await download('a')
-    if (reuse) await download('res*')
-    else await expect(download('res*')).rejects.toThrow(/a sync replaced results, .*replaced-1\.tar/)
-    expect([warnings(), box.unsaved()]).toEqual(reuse ? [2, []] : [1, ['.leasehold-tree/replaced-1.tar']])
-    await download('.leasehold-tree/replaced-1.tar')
-    expect(box.unsaved()).toEqual([])
-  })
-
-  it("fails a download, and keeps it unsaved, while the job's list of replaced files cannot be read", async () => {
-    const lease = { ...standInLease(), reuse: undefined }
-    const box = runnerAt(join(root, 'home'), lease, localBox(there, { PATH: process.env.PATH, HOME: root })).library()
-    await box.sync()
-    await box.startDetached(untilTestEnds())
-    await box.killDetached()
-    const list = `/tmp/.leasehold-${lease.id}/overwritten`
-    inBox(`mkdir ${list}`)
-    await expect(box.download('a', join(root, 'saved'))).rejects.toThrow(/were downloaded, but the check .* has failed/)
-    expect(box.unsaved()).toEqual(['a'])
-    inBox(`rmdir ${list}`)
-    await box.download('a', join(root, 'saved'))
-    expect(box.unsaved()).toEqual([])
-  })
-
-  it('opens a session around exec only while a job is running', async () => {
-    const local = localBox(there, { PATH: process.env.PATH, HOME: root })
-    let sessions = 0
-    const counting = () => {
-      sessions += 1
-      return local
-    }
-    const box = runnerAt(join(root, 'home'), standInLease(), local, counting).library()
-    const sessionsOfExec = async () => {
-      sessions = 0
-      await box.exec(':')
-      return sessions
-    }
-    await box.sync()
-    expect(await sessionsOfExec()).toBe(0)
-    await box.startDetached(untilTestEnds())
-    expect(await sessionsOfExec()).toBe(2)
-    await box.killDetached()
-    expect([await sessionsOfExec(), await sessionsOfExec()]).toEqual([1, 0])
+    await box.writeFile('a', 'fixed\n')
+    await expect(box.sync()).rejects.toThrow(/syncBack\(\).*"server: true"/)
+    await expect(box.sync({ replace: true })).rejects.toThrow('while it is running')
+    expect(await box.killDetached()).toBe(true)
+    await expectStop('a', () => box.sync())
+    await box.sync({ replace: true })
+    expect(inBox('cat a; tar -xOf .leasehold-tree/replaced-1.tar')).toBe('old\nfixed\n')
   })
 })

@@ -116,20 +116,12 @@ describe.each(rowsOfTier(modes))('a job in a process box, in %s mode', slow, (mo
 })
 
 withDocker('a job in a Docker box', () => {
-  it('stays for its declared download, and for a result that a later sync has replaced', slow, async () => {
-    const { ok, cli, home, boxes } = await openWorkTree('direct')
-    home(`echo 'jobs: {train: {run: "echo result > code; touch other", download: other}}' >> .leasehold.yml`)
+  it('stays for its declared download', slow, async () => {
+    const { ok, home, boxes } = await openWorkTree('direct')
+    home(`echo 'jobs: {train: {run: "touch other", download: other}}' >> .leasehold.yml`)
     await ok('run --detach --no-reuse --slug job --trust --job train')
     expect((await ok('logs job --follow --stop')).err).toContain('the download of other')
-    await ok('run --id job -- true')
-    await ok('logs job --follow --download other')
-    const { status, err } = await cli('logs job --follow --download code --stop')
-    expect([status, err]).toEqual([125, expect.stringContaining('a sync replaced code')])
-    expect((await ok('logs job --follow --stop')).err).toContain('unsaved results')
-    const [, copy, folder] = /"leasehold (cp \S+ (\S+))"/.exec(err)
-    await ok(copy)
-    expect(home(`tar -xOf ${folder}/replaced-1.tar; rm -r ${folder}`)).toContain('result')
-    await ok('logs job --follow --stop')
+    await ok('logs job --follow --download other --stop')
     expect(await boxes()).toEqual({})
   })
 
@@ -146,38 +138,18 @@ withDocker('a job in a Docker box', () => {
     expect(await boxes()).toEqual({})
   })
 
-  it("fails the download of a replaced file that a worker wrote after the job's end", slow, async () => {
-    const { ok, cli } = await openWorkTree('direct')
-    await ok(`run --detach -- setsid sh -c 'until [ -e go ]; do sleep 0.1; done; echo rows > code; touch done' >&- 2>&- &`)
-    await ok('logs . --follow')
-    await ok('run --no-sync -- touch go; until [ -e done ]; do sleep 0.1; done')
-    await ok('run -- true')
-    const download = (path) => cli(`logs . --follow --download ${path} --download-to ../saved`)
-    expect((await download('done')).status).toBe(0)
-    expect((await ok('run --sync-back')).err).not.toContain('a sync replaced')
-    expect(await download('code')).toMatchObject({ status: 125, err: expect.stringMatching(/a sync replaced code.*replaced-1\.tar/) })
-  })
-
-  it('gives a fetch the answer of a download, also after its box has stopped', slow, async () => {
+  it.each(['download', 'fetch'])('is collected by a %s after its box has stopped', slow, async (how) => {
     const { ok, cli, home, pass } = await openWorkTree('direct')
-    const id = (await ok('run --detach -- echo result > code; echo more > new')).out.trim()
+    const id = (await ok('run --detach -- echo result > code')).out.trim()
     await ok('logs . --follow')
-    await ok('run -- true')
-    const expectCopyWarning = async () => {
-      expect((await ok(`cp ${id}:code ../copy`)).err).toContain('a sync replaced code')
-      expect((await ok(`cp ${id}:new ../copy`)).err).not.toContain('warning')
-    }
-    await expectCopyWarning()
     await pass(100)
-    await expectCopyWarning()
     expect((await ok('kill .')).out).toContain('its box has stopped')
     const expired = await cli(`run --id ${id} --sync-back`)
     expect(expired).toMatchObject({ status: 125, err: expect.not.stringContaining('repeat your run') })
-    const fetch = /"leasehold (run .*?)"/.exec(expired.err)[1]
-    const { status, err } = await cli(fetch)
-    expect([status, err]).toEqual([125, expect.stringContaining('a sync replaced code')])
-    expect([home('cat new'), err]).toEqual(['more\n', expect.not.stringContaining('Retry')])
-    await ok(fetch)
+    await ok(how === 'fetch' ? /"leasehold (run .*?)"/.exec(expired.err)[1] : 'logs . --follow --download code --download-to ../saved')
+    await ok('run -- echo formatted > code')
+    await ok('run -- true')
+    expect(home(how === 'fetch' ? 'cat code' : 'cat ../saved/code')).toBe('result\n')
   })
 
   it.runIf(tier === 'release').each([

@@ -52,7 +52,6 @@ const openWorld = () => {
     unfinished: [],
     session: null,
     job: null,
-    hasEndedJob: false,
     /** The results that a run was asked to bring home, and that have no copy here yet. */
     owed: [],
     /** A formatter: `read` takes a file's content, and `write` puts it back with a new line. It also installs a changed lockfile. */
@@ -96,7 +95,6 @@ const endJob = async (world) => {
   const { job } = world
   if (!job) return
   world.job = null
-  world.hasEndedJob = true
   const { rows, wasWarned } = await job.finish()
   // After a fetch, the first row is an ordinary file of the checkout, which a switch may replace.
   if (!job.wasFetched) expect(rows, "the job's rows").toBe(job.rows)
@@ -105,6 +103,12 @@ const endJob = async (world) => {
 
 /** Checks why a sync failed, and follows its advice. */
 const recover = async (world, { message }) => {
+  if (message.includes('because the job sh')) {
+    await endJob(world)
+    const { edits } = await world.fetch()
+    for (const line of linesIn(world.folder)) world.arrived.add(line)
+    return edits === undefined ? world.run(':', { sync: { limitBytes }, replacesEdits: true }) : undefined
+  }
   if (world.job && message.includes('cannot replace')) return endJob(world)
   expect(message).toMatch(world.orphan ? /its client has gone/ : /earlier edits could not be synced back.*(conflict|above the limit)/)
   return followAdvice(world, message)
@@ -199,12 +203,7 @@ const useLibrary = async (world, { path, isEarly }) => {
   sh(world.there, finish)
   // Another command in the box may have overwritten the line.
   const isSomewhere = sh(world.root, `grep -rla ${line} there || :`) !== ''
-  const { conflicts, notReturned } = await box.syncBack().catch((error) => {
-    // A return fails once if a sync has replaced an ended job's files.
-    if (!world.hasEndedJob) throw error
-    expect(error.message).toContain('a sync replaced')
-    return box.syncBack()
-  })
+  const { conflicts, notReturned } = await box.syncBack()
   if (conflicts.length > 0) await sync()
   else if (world.job && notReturned.some((file) => file.path === edited && file.savedTo !== null)) return
   else if (isSomewhere) expect([...world.arrived, ...linesIn(world.folder)], 'an edit without a conflict').toContain(line)

@@ -33,13 +33,12 @@ describe.each([
 ])('beside a %s job, a sync', (kind, name) => {
   it('leaves and names its files until it has ended, and sends the others', async () => {
     const job = await start(kind)
-    inBox('rm b')
     home('echo new > a')
-    expect((await runner.run(':')).said).toContain(`did not replace b (deleted), results, which changed in the box while ${name} was`)
+    expect((await runner.run(':')).said).toContain(`did not replace results, which changed in the box while ${name} was`)
     expect(inBox('cat a')).toBe('new\n')
     await expectWhole(job)
-    await runner.run(':')
-    expect(inBox('cat b results')).toBe('old\nold\n')
+    const after = await runner.run(':').catch((error) => error)
+    expect([after instanceof Error, inBox('cat results')]).toEqual(kind === 'detached' ? [true, job.rows] : [false, 'old\n'])
   })
 
   it('changes nothing if its file was edited or deleted at home, but leaves one that is only excluded', async () => {
@@ -55,7 +54,7 @@ describe.each([
     await expectWhole(job)
   })
 
-  it('replaces a file that is older than the job', async () => {
+  it.runIf(kind === 'download')('replaces a file that is older than the job', async () => {
     await runner.run('echo earlier > new; sleep 0.05')
     const job = await start(kind)
     home('echo home > new')
@@ -80,8 +79,8 @@ describe.each([
   })
 })
 
-describe.each(['job', 'server'])('beside a detached %s', (role) => {
-  const serve = (script = ':', downloads = []) => runner.detach(`${script}; ${untilTestEnds()}`, { purpose: { role, downloads } })
+describe('beside a server', () => {
+  const serve = (script = ':', downloads = []) => runner.detach(`${script}; ${untilTestEnds()}`, { purpose: { role: 'server', downloads } })
 
   it("a run does not see an earlier run's edits or deletions, and --sync-back returns its own", async () => {
     await serve()
@@ -117,24 +116,21 @@ describe.each(['job', 'server'])('beside a detached %s', (role) => {
   it('--sync-back warns only of a returned file that the command may have written', async () => {
     await serve(':', ['results'])
     const warnings = async (script) => (await runner.back(script)).said.split('\n').filter((line) => !/^(synced|$)/.test(line))
-    expect(await warnings('echo fixed > a')).toHaveLength(role === 'job' ? 1 : 0)
+    expect(await warnings('echo fixed > a')).toEqual([])
     expect(await warnings('echo fixed > results')).toEqual([expect.stringContaining('If it wrote results,')])
   })
 
-  it('a closed file that changed between runs stays only for a job, whose warning names watch', async () => {
+  it('a closed file that changed between runs is replaced', async () => {
     await serve()
     inBox('echo box > a')
-    const { said } = await runner.back(':')
-    expect([inBox('cat a'), said.includes('watch: true')]).toEqual(role === 'job' ? ['box\n', true] : ['old\n', false])
-    expect(said.includes('no edits')).toBe(role === 'server')
+    expect([(await runner.back(':')).said, inBox('cat a')]).toEqual([expect.stringContaining('no edits'), 'old\n'])
   })
 })
 
-it('leaves the file of a job that runs in the background', async () => {
+it('counts a job that has left a process in the background as running', async () => {
   await (await runner.detach(`${untilTestEnds()} > /dev/null 2>&1 &`)).read(60)
   inBox('echo box > a')
-  await runner.run(':')
-  expect(inBox('cat a')).toBe('box\n')
+  await expect(runner.run(':')).rejects.toThrow('the job sh is still running')
 })
 
 it('warns before a download if the command has left a process, even outside its process group', async () => {
@@ -195,6 +191,7 @@ it('warns against reverting a returned file only while a job may be writing it',
   const job = await start()
   expect((await runner.back('echo one > a')).said).toContain('If it wrote a, do not revert')
   await expectWhole(job)
+  await runner.fetch()
   expect((await runner.back('echo two > a')).said).not.toContain('do not revert')
 })
 
@@ -205,28 +202,26 @@ it('warns if a job has ended during a --sync-back, whose files may have returned
 
 it('keeps the open file if home has a copy of it, and sends an edit to a file that was only touched', async () => {
   const job = await start()
-  inBox('touch a b')
+  inBox('touch a')
   home('cp ../there/results .; echo new > a')
   expect((await runner.run(':')).said).toMatch(/^synced 1 file [^\n]*\n$/)
   await expectWhole(job)
 })
 
-it("restores an install file, and does not take the job's file for the install's", async () => {
-  const install = { run: 'echo ran >> ../installs', files: ['lock'] }
+it("does not take the job's file for the install's", async () => {
+  const install = { run: 'echo ran >> ../installs; echo patch >> b', files: ['lock'] }
   const job = await start('detached', { install })
-  for (const _ of [1, 2]) {
-    inBox('echo box > lock')
-    await runner.run(':', { install })
-  }
-  expect(inBox('cat lock ../installs')).toBe('old\nran\nran\nran\n')
+  home('echo new > lock')
+  await runner.run(':', { install })
+  expect(inBox('cat lock ../installs')).toBe('new\nran\nran\n')
   await expectWhole(job)
 })
 
 it('copies the edits of an unfinished --sync-back that it leaves', async () => {
-  const job = await start()
+  const job = await start('download')
   await runner.back('echo edit > a', { during: () => interrupted })
   await runner.run(':')
-  expect([sh(runner.backups, 'cat */changed/a'), runner.unsaved()]).toEqual(['edit\n', []])
+  expect([sh(runner.backups, 'cat */changed/a'), runner.unsaved().filter(({ kind }) => kind === 'edits')]).toEqual(['edit\n', []])
   await expectWhole(job)
 })
 
@@ -258,7 +253,7 @@ it('skips the file in a watch with one warning, sends it after the job, and foll
 it('leaves a file that a process outside the session has open', async () => {
   const worker = `until [ -e ../open ]; do sleep 0.05; done; exec 7> a; echo first >&7; ${untilTestEnds()}`
   await runner.detach(`setsid sh -c '${worker}'`)
-  await runner.run('touch ../open; until grep -q first a; do sleep 0.05; done; echo fixed > b')
+  await runner.run('touch ../open; until grep -q first a; do sleep 0.05; done')
   await runner.run(':')
   expect(inBox('cat a b')).toBe('first\nold\n')
 })
@@ -287,13 +282,6 @@ it.runIf(existsSync('/bin/busybox'))('replaces nothing after a job while the box
   expect(inBox('cat a')).toBe('mine\n')
 })
 
-it('does not give a console the file that a sync has left meanwhile', async () => {
-  await runner.detach(untilTestEnds())
-  await runner.run('echo rows > results', { during: () => runner.run(':') })
-  await runner.run(':')
-  expect(inBox('cat results')).toBe('rows\n')
-})
-
 it("leaves only the download's paths for an attached run with a watch", async () => {
   const download = { paths: ['results'], to: join(root, 'saved'), isNewFolder: true }
   const during = async () => {
@@ -309,7 +297,7 @@ it.each([
 ])('a fetch after a switch of branch beside a detached %s is %s', async (role, state) => {
   await runner.detach(untilTestEnds(), { purpose: { role, downloads: [] } })
   home('git checkout -q other')
-  await runner.run('echo generated > new')
+  await runner.run('echo generated > b')
   const fetched = await runner.fetch()
   expect([fetched.state, /saved for a week in .*watch: true/.test(fetched.said)]).toEqual([state, role === 'job'])
 })

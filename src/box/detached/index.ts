@@ -27,6 +27,8 @@ export interface DetachedCommand {
   job?: string | undefined
   /** Default: a job without downloads. Its paths are below `subfolder`. */
   purpose?: Purpose | undefined
+  /** A sync has just left no edit in the box, so the previous job's files need no more protection. */
+  isSynced?: boolean
   signal: AbortSignal
 }
 
@@ -61,12 +63,13 @@ export const startDetached = async (connection: Connection, command: DetachedCom
   const { words, job = '', signal } = command
   const { variables = {}, subfolder = '', input = '' } = command
   const { role = 'job', downloads = [] } = command.purpose ?? {}
-  const purpose: Purpose = { role, downloads: downloads.map((path) => posix.join(subfolder, path)) }
+  const purpose: Purpose = { role, downloads: downloads.map((path) => posix.join(subfolder, path)), subfolder }
   // A session box finds its processes by their sessions, so one that left its session would outlive the box.
   const settings = [
     `${commandID} ${programName(words)} ${job}`,
     JSON.stringify(purpose),
     connection.access.kind === 'session' ? 'stay' : 'setsid',
+    command.isSynced ? 'synced' : 'unsynced',
   ]
   const line = ['/bin/sh', '-c', startScript, 'leasehold', ...placesOf(connection), ...settings, ...words]
   const { state, status, stderr, problem, failure } = await runCommand(connection, { words: line, variables, subfolder, input, signal })
@@ -220,7 +223,8 @@ export const replaceDetached = async (
   command: DetachedCommand & { ifRunning: 'fail' | 'replace'; isNew?: boolean },
 ): Promise<void> => {
   const { signal, ifRunning, isNew } = command
-  const start = (): Promise<void> => recordingStart(context, connection.lease, (id) => startDetached(connection, command, id))
+  const start = (): Promise<void> =>
+    recordingStart(context, connection.lease, command.purpose?.role ?? 'job', (id) => startDetached(connection, command, id))
   if (isNew) return start()
   // A mistyped program must not stop the running command.
   if (ifRunning === 'replace') await requireProgram(connection, command)

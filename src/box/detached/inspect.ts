@@ -6,7 +6,6 @@ import type { Connection } from '../connection.ts'
 import { runScript } from '../script.ts'
 import { changeTimeOf } from '../transfer/stale.ts'
 import { placesOf } from './index.ts'
-import { type Overwritten, parseOverwritten } from './overwritten.ts'
 
 export interface Inspection {
   /** Of the box's detached command. Empty if there is none, or `--replace` has stopped it. */
@@ -19,8 +18,6 @@ export interface Inspection {
   leftRunning: string[]
   /** When it began, as `fileTimeNow` gives it. Empty if that is unknown. */
   beganAt: string
-  /** The files that changed after the job began, and that a sync has replaced. */
-  overwritten: Overwritten[]
 }
 
 const functions = `${shellScript('./locate.sh', import.meta.url)}
@@ -32,9 +29,7 @@ id='' others=no left=''
 for other in "$_lh_place"-run.[0-9]*; do ! group_runs "$other" || others=yes; done
 [ ! -s "$_lh_job/status" ] || ! job_keeps_running || left=$(session_processes)
 printf '%s\\0' "$id" "$others" "$left" "$(${changeTimeOf('"$_lh_job/began"')})" "$(pwd -P)"
-[ ! -e "$_lh_job/folder" ] || cat "$_lh_job/folder" || exit
-printf '\\0'
-[ ! -e "$_lh_job/overwritten" ] || cat "$_lh_job/overwritten"`
+[ ! -e "$_lh_job/folder" ] || cat "$_lh_job/folder"`
 
 /** @param recorded the text of the command's file `folder`. It is empty up to version 0.6, which then means the working folder */
 export const subfolderOf = (workingFolder: string, recorded: string): string =>
@@ -54,13 +49,12 @@ export const leftRunningWarning = (command: string, processes: readonly string[]
 
 export const inspectDetached = async (connection: Connection, signal: AbortSignal): Promise<Inspection> => {
   const answer = await runScript({ ...connection.shell(signal), silenceMs: 30_000 }, script, placesOf(connection))
-  const [commandID = '', others, left = '', began = '', workingFolder = '', recorded = '', ...names] = answer.split('\0')
+  const [commandID = '', others, left = '', began = '', workingFolder = '', recorded = ''] = answer.split('\0')
   return {
     commandID,
     subfolder: subfolderOf(workingFolder, recorded),
     hasOtherRun: others !== 'no',
     leftRunning: parseProcesses(left),
     beganAt: began.split('|')[0] ?? '',
-    overwritten: parseOverwritten(names),
   }
 }

@@ -17,3 +17,11 @@ _lh_alive() {
   if read -r _lh_first < "$_lh_job/init" && [ "$_lh_first" != "$_lh_init" ]; then _lh_then=earlier; fi
   [ "$_lh_then" = "$_lh_boot" ] && kill -0 "$_lh_pid"
 } 2> /dev/null
+
+# Sets `_lh_name` to the job that has not been collected, or fails. A server may have taken over that name from the job before it.
+_lh_find_uncollected() {
+  read -r _lh_id _lh_program _lh_name < "$_lh_job/about" && [ ! -e "$_lh_job/collected.$_lh_id" ] || return
+  _lh_name=${_lh_name:-$_lh_program}
+  read -r _lh_declared < "$_lh_job/purpose" || return 0
+  case $_lh_declared in '{"role":"server"'*) read -r _lh_name < "$_lh_job/uncollected" ;; esac
+} 2> /dev/null

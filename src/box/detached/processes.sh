@@ -43,13 +43,10 @@ session_members() {
 
 session_processes() { is_own_session && session_members "$_lh_pid"; } 2> /dev/null
 
-# Whether the job is running: its supervisor awaits the command, or a process of its session is left. The file `ended` bounds the time
-# of its end. If the command left a process, the first caller that finds none writes it.
+# Whether the job is running: its supervisor awaits the command, or a process of its session is left.
 job_runs() {
   [ ! -s "$_lh_job/status" ] && _lh_alive && return
-  session_processes > /dev/null && return
-  [ -z "$_lh_pid" ] || [ -e "$_lh_job/ended" ] || true > "$_lh_job/ended"
-  return 1
+  session_processes > /dev/null
 } 2> /dev/null
 
 # Waits for up to $1 tenths of a second while a test succeeds.

@@ -2,6 +2,7 @@
 import { messageOf } from '../../client/errors.ts'
 import { hex } from '../../lib/ids.ts'
 import { isSharedByBranches } from '../../model/lease/tree-name.ts'
+import type { Purpose } from '../../model/repo/producing.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { type DetachedNote, type DetachedRecord, detachedRecord } from '../../store/detached.ts'
 import type { BoxContext } from '../context.ts'
@@ -11,8 +12,13 @@ import { currentBranch } from '../transfer/git.ts'
 const recordOf = ({ claims }: BoxContext, { id }: LeaseView): DetachedRecord => detachedRecord(claims.privateFiles(id).folder)
 
 /** Records the command before `start` runs it, because the client may die or lose its connection after the command has started. */
-export const recordingStart = async (context: BoxContext, lease: LeaseView, start: (id: string) => Promise<void>): Promise<void> => {
-  const note: DetachedNote = { id: hex(6), state: 'unread' }
+export const recordingStart = async (
+  context: BoxContext,
+  lease: LeaseView,
+  role: Purpose['role'],
+  start: (id: string) => Promise<void>,
+): Promise<void> => {
+  const note: DetachedNote = { id: hex(6), state: 'unread', role }
   // With a coordinator, a box can be used without a claim, and then has no private files.
   if (context.claims.read(lease.id).kind !== 'claim') return start(note.id)
   if (isSharedByBranches(lease.reuse ?? '')) note.branch = await currentBranch(context).catch(() => '')
@@ -29,14 +35,29 @@ export const recordingStart = async (context: BoxContext, lease: LeaseView, star
   if (record.read()?.id !== note.id) record.write(note)
 }
 
-/** Marks the output as read, unless the job is still running. Never throws, because the output has been shown or the command stopped. */
-export const noteRead = (context: BoxContext, lease: LeaseView, { id, isRunning }: { id: string; isRunning: boolean }): void => {
-  if (isRunning) return
+/** Never throws, because the output has been shown, the command stopped or the files saved. */
+const update = (context: BoxContext, lease: LeaseView, id: string, change: (note: DetachedNote) => DetachedNote): void => {
   try {
-    recordOf(context, lease).replace(id, { id, state: 'read' })
+    const record = recordOf(context, lease)
+    const note = record.read()
+    if (note) record.replace(id, change(note))
   } catch (error) {
     context.reporter.warn(`could not update the record of the detached command in ${lease.id}: ${messageOf(error)}`)
   }
+}
+
+/** Marks the output as read, unless the job is still running. */
+export const noteRead = (context: BoxContext, lease: LeaseView, { id, isRunning }: { id: string; isRunning: boolean }): void => {
+  if (!isRunning) update(context, lease, id, ({ branch: _read, ...note }) => ({ ...note, state: 'read' }))
+}
+
+/** @param paths what was downloaded after the job's end, relative to the box's working folder */
+export const noteDownloaded = (context: BoxContext, lease: LeaseView, id: string, paths: readonly string[]): void =>
+  update(context, lease, id, (note) => ({ ...note, downloaded: [...new Set([...(note.downloaded ?? []), ...paths])] }))
+
+export const downloadsOf = (context: BoxContext, lease: LeaseView, id: string): string[] | undefined => {
+  const note = recordOf(context, lease).read()
+  return note?.id === id ? note.downloaded : undefined
 }
 
 /** The id of the command that was started from this data folder, unless its end has been shown. */

@@ -1,6 +1,6 @@
 /**
  * The scripts that run and read a detached command. Its folder holds `about`, `purpose`, `folder`, `pid`, `init`, `began`, the output in numbered segments `out.N`, and at the
- * end `status` and `ended`. Variables have private names wherever the command would inherit them.
+ * end `status`. Variables have private names wherever the command would inherit them.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import { shellScript } from '../../lib/shell-script.ts'
@@ -15,12 +15,12 @@ export const busyStatus = 75
 export const unwritableStatus = 73
 
 /**
- * Arguments: the places, the lines for `about` and `purpose`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
+ * Arguments: the places, the lines for `about` and `purpose`, `setsid` or `stay`, `synced` or `unsynced`, the command. Stdin reaches the command through a pipe, never a
  * file. The previous command's processes get a second to end. A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
  */
 export const startScript = `${locate}
-_lh_about=$1 _lh_purpose=$2 _lh_session=$3
-shift 3
+_lh_about=$1 _lh_purpose=$2 _lh_session=$3 _lh_tree=$4
+shift 4
 ${lookUpCommand}
 _lh_input=$(cat; echo .)
 ${turnFunctions}
@@ -33,6 +33,7 @@ job_keeps_running || exit
 echo "running \${job:-$program} $(($(date +%s) - began))" >&2
 true
 ) || exit ${busyStatus}
+[ "$_lh_tree" = unsynced ] && _lh_find_uncollected || _lh_name=''
 _lh_delete_job() { rm -rf \${_lh_stored:+"$_lh_stored"} "$_lh_place"; }
 _lh_make_job() {
   _lh_job=$_lh_stored
@@ -42,6 +43,7 @@ _lh_make_job() {
 }
 _lh_delete_job && _lh_make_job && (
   pwd -P | cat > "$_lh_job/folder" && cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began &&
+    { [ -z "$_lh_name" ] || echo "$_lh_name" | cat > uncollected; } &&
     printf '%s\\n' "$_lh_purpose" | cat > purpose && echo "$_lh_about" | cat > about
 ) || { _lh_delete_job; exit ${unwritableStatus}; }
 set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$@"

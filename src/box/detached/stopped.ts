@@ -5,13 +5,11 @@ import type { Access, LeaseView } from '../../model/wire/index.ts'
 import { BoxError } from '../errors.ts'
 import { withStoppedFolder } from '../stopped-copy.ts'
 import { type Detached, placesOf } from './index.ts'
-import type { Inspection } from './inspect.ts'
-import { parseOverwritten } from './overwritten.ts'
 
 export type DetachedResult = Omit<Detached, 'hasMore' | 'next'>
 
 /** `folder`: as recorded at the command's start. */
-export type StoppedResult = DetachedResult & Pick<Inspection, 'overwritten'> & { folder: string }
+export type StoppedResult = DetachedResult & { folder: string }
 
 const readFolder = (folder: string, mayRun: boolean): StoppedResult | null => {
   const has = (name: string): boolean => existsSync(join(folder, name))
@@ -28,7 +26,6 @@ const readFolder = (folder: string, mayRun: boolean): StoppedResult | null => {
     id,
     program,
     folder: textOf('folder'),
-    overwritten: parseOverwritten(textOf('overwritten').split('\0')),
     job: job || undefined,
     state: status === undefined ? unfinished : 'ended',
     isRunning: status === undefined && mayRun,

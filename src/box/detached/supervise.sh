@@ -2,7 +2,6 @@
 # Runs a detached command, and stores its output and status. Arguments: its folder, and the command. It outlives the signals that the
 # command sends to its own process group.
 . ../../lib/remote/box-state.sh
-. ./processes.sh
 _lh_job=$1
 shift
 
@@ -14,7 +13,7 @@ _lh_run() {
   _lh_status=$?
   ! _lh_box_is_ending || return
   # In the command's folder, this shell does not count as a process that the command has left.
-  cd "$_lh_job" && { session_members $$ > /dev/null || true > ended; }
+  cd "$_lh_job" || return
   echo "$_lh_status $(($(date +%s) - _lh_began))" 1<> "$_lh_job/status.new" && mv "$_lh_job/status.new" "$_lh_job/status"
 }
 

@@ -25,7 +25,6 @@ import { checkoutFolder, pairingOf } from './pairing.ts'
 import type { SyncRecord } from './record.ts'
 import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
 import { returnEarlierEdits } from './return.ts'
-import { recordRunEdits } from './run-edits.ts'
 import { watchPlainCommands } from './running.ts'
 import type { Run, TreeUse } from './session.ts'
 import type { OwnRun } from './sync-back.ts'
@@ -51,6 +50,8 @@ export interface TreeOptions {
   run?: Pick<Run, 'program' | 'withoutClient' | 'client' | 'watches' | 'replacesDetached'>
   /** Advice then names the library's options. */
   isLibrary?: boolean
+  /** As in `Pairing`. */
+  replacesEdits?: boolean | undefined
   /** With `sync.back`: what becomes of the edits that the box has already. Default: `stay`. */
   earlierEdits?: 'return' | 'stay'
   signal: AbortSignal
@@ -79,8 +80,6 @@ export interface Tree {
   returning?: { by: OwnRun; entry: UnsavedEdits } | undefined
   /** Call it between the run's command and `release`. Never rejects. @param downloads paths and patterns to leave out */
   nameNewFiles?(downloads: readonly string[], signal: AbortSignal): Promise<void>
-  /** Like `nameNewFiles`. It is set only beside a detached command, whose files the run's edits must not pass for. */
-  recordEdits?: ((signal: AbortSignal) => Promise<void>) | undefined
   /**
    * Never rejects, and can be called again.
    * @param endWord from the end of the run's command. If it shows that no sync has followed, the box's answer is not awaited
@@ -110,6 +109,7 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
     ...pairingOf(context, connection, options.isUnused),
     waits: options.waits,
     isLibrary: options.isLibrary === true,
+    replacesEdits: options.replacesEdits === true,
     limitBytes: sync.limitBytes,
     installFiles: options.install?.files,
   }
@@ -191,21 +191,15 @@ const watchableOf = ({ tree, record, session }: Synced): Watchable => ({
   wereFilesReplaced: async () => wereReplacedSince(record, (await session.poll()).history) === true,
 })
 
-/** Reads the box after the run's command. A failure is only a warning. @param what completes "could not" */
-const afterCommand = async (
-  pairing: Pairing,
-  { session }: Synced,
-  what: string,
-  reading: Promise<void>,
-  signal: AbortSignal,
-): Promise<void> => {
+/** A failure is only a warning. */
+const checkNewFiles = async (pairing: Pairing, synced: Synced, downloads: readonly string[], signal: AbortSignal): Promise<void> => {
   const deadline = AbortSignal.timeout(releaseMs)
   try {
-    await unlessAborted(reading, AbortSignal.any([signal, deadline]))
+    await unlessAborted(reportNewFiles(pairing, synced, downloads), AbortSignal.any([signal, deadline]))
   } catch (error) {
     // A listing that is still under way would take the answer to the release.
-    if (signal.aborted || deadline.aborted) session.cancel()
-    if (!signal.aborted) pairing.warn(`could not ${what}: ${messageOf(error)}`)
+    if (signal.aborted || deadline.aborted) synced.session.cancel()
+    if (!signal.aborted) pairing.warn(`could not check the box for new files: ${messageOf(error)}`)
   }
 }
 
@@ -253,13 +247,10 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
       return 'sync-first'
     }
     const returning = await returningOf(context, connection, synced, options)
-    const { processFile, detached } = await session.facts
+    const { processFile } = await session.facts
     const watchable = options.run?.watches ? watchableOf(synced) : undefined
     const pairing = pairingOf(context, connection)
-    const nameNewFiles: Tree['nameNewFiles'] = (downloads, until) =>
-      afterCommand(pairing, synced, 'check the box for new files', reportNewFiles(pairing, synced, downloads), until)
-    const recordEdits: Tree['recordEdits'] = (until) =>
-      afterCommand(pairing, synced, "record the command's edits", recordRunEdits(pairing, synced, record.spared), until)
+    const nameNewFiles: Tree['nameNewFiles'] = (downloads, until) => checkNewFiles(pairing, synced, downloads, until)
     return {
       subfolder: synced.prefix,
       record,
@@ -268,7 +259,6 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
       watchable,
       returning,
       nameNewFiles,
-      recordEdits: detached && recordEdits,
       release,
       abandon,
     }

@@ -13,6 +13,7 @@ import { checkoutsIn, recordIn, unsavedRecord } from '../../store/unsaved.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { placesOf } from '../detached/index.ts'
+import { downloadsOf } from '../detached/record.ts'
 import { unsavedOf } from '../unsaved.ts'
 import type { Protection } from './protect.ts'
 import { readRecord } from './record.ts'
@@ -42,6 +43,7 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
     unsaved: unsavedOf(context, lease),
     checkout: checkoutName(root),
     isClientAlive: (client) => isRunLocked(commandsIn(context, lease.id), lease.id, client),
+    downloadsOf: (jobID) => downloadsOf(context, lease, jobID),
     places: placesOf(connection),
     slug: lease.slug,
     createdMs: Date.parse(lease.createdAt),

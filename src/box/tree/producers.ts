@@ -1,14 +1,13 @@
 /** Finds the running commands whose files a sync must leave, and those files. Without such a command, it asks the box nothing. */
 import { posix } from 'node:path'
 import { type Producer, producersOf, type Purpose, type Writer } from '../../model/repo/producing.ts'
-import { changesInstallFile, type Signature } from '../../model/repo/sync.ts'
+import { changesInstallFile } from '../../model/repo/sync.ts'
 import type { DownloadingRun } from '../../model/repo/unsaved.ts'
 import { parseOpenFiles } from '../detached/open-files.ts'
 import { matchesInstallFiles } from '../install.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import { isAmongDownloads } from '../transfer/paths.ts'
 import { parseStat } from './box-list.ts'
-import { readRunEdits } from './run-edits.ts'
 import type { Turn } from './turn.ts'
 
 /** `marker`: the file in the box that was written when the command began. */
@@ -53,10 +52,11 @@ const readOpenPaths = async ({ session }: Turn): Promise<OpenPaths> => {
   return { writers, session: state === 'readable' ? state : 'unreadable' }
 }
 
-/** A command that an older version started has no purpose on record, and a box without /proc shows no open files. */
+/** A box without /proc shows no open files, so a server there may be writing any. */
 const describeDetached = (purpose: Purpose | undefined, { writers, session }: OpenPaths): Pick<Producer, 'kind' | 'claims'> => {
-  if (purpose === undefined || session === 'unreadable') return { kind: 'unknown', claims: () => true }
-  return { kind: purpose.role, claims: (path) => writers.has(path) || isAmongDownloads(purpose.downloads, path) }
+  const { role = 'job', downloads = [] } = purpose ?? {}
+  const isUnknown = role === 'server' && session === 'unreadable'
+  return { kind: role, claims: (path) => isUnknown || writers.has(path) || isAmongDownloads(downloads, path) }
 }
 
 const findProducers = async (turn: Turn, open: OpenPaths | undefined): Promise<Producer[]> => {
@@ -97,24 +97,15 @@ export const findWorkers = async (turn: Turn, among: Iterable<string>): Promise<
 }
 
 /**
- * @param changed the paths that are not as a sync left them, with what the box has there
+ * @param changed the paths that are not as a sync left them
  * @param open the box's open files, if this turn has read them already
  * @returns those that a running command may have written, each with its producers
  */
-export const findProduced = async (
-  turn: Turn,
-  changed: ReadonlyMap<string, Signature | null>,
-  open?: OpenPaths,
-): Promise<Map<string, Producer[]>> => {
-  const { session, record, pairing } = turn
-  const paths = await possibleResults(turn, changed.keys())
+export const findProduced = async (turn: Turn, changed: Iterable<string>, open?: OpenPaths): Promise<Map<string, Producer[]>> => {
+  const paths = await possibleResults(turn, changed)
   const producers = paths.length === 0 ? [] : await findProducers(turn, open)
   if (producers.length === 0) return new Map()
-  const times = parseStat((await session.query('ctimes', paths)).output.toString())
-  const ofRuns = readRunEdits(pairing, record, changed)
-  const entries = paths.map((path): [string, Producer[]] => [
-    path,
-    producersOf(producers, { path, changedAt: times.get(path), isOtherRuns: ofRuns.has(path) }),
-  ])
+  const times = parseStat((await turn.session.query('ctimes', paths)).output.toString())
+  const entries = paths.map((path): [string, Producer[]] => [path, producersOf(producers, { path, changedAt: times.get(path) })])
   return new Map(entries.filter(([, writers]) => writers.length > 0))
 }

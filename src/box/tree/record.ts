@@ -28,8 +28,8 @@ export interface SyncRecord {
   sent: Map<string, Sent>
   /** The changed files that the last sync left in the box for a running command. */
   spared: string[]
-  /** The detached command that a whole sync or a fetch last found ended, and how many of its replaced files fetches have reported. */
-  endedJob?: { id: string; reported: number }
+  /** The box's edits that a conflict has copied to `replaced` since the last whole sync. */
+  savedByConflict?: [string, Signature | null][] | undefined
   /** The box's edits that the latest syncs replaced. */
   replacements: Replacement[]
   /** How many rows the box's list has, including outdated ones. */

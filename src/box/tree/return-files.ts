@@ -5,7 +5,6 @@ import { someOf } from '../../lib/counted.ts'
 import { isRegularOrAbsent, isSameFile } from '../../model/repo/compare.ts'
 import { foldersOf, type Sent, type Signature } from '../../model/repo/sync.ts'
 import { newBackupFolder, writeWhole } from '../../store/rescued.ts'
-import type { Incomplete } from '../detached/overwritten.ts'
 import { afterChanges, returnedText, type Transferred } from '../transfer/report.ts'
 import { fileMode, withStage } from '../transfer/stage.ts'
 import { type Backup, backUp, backupWarnings, type Keeping } from './backup.ts'
@@ -23,8 +22,6 @@ export interface Returned extends Transferred {
   conflicts: string[]
   /** No retry can resolve the conflict. */
   isFinal?: boolean
-  /** Set if a fetch has returned the box's edits, but syncs had replaced some of an ended job's. */
-  incomplete?: Incomplete | undefined
   /** After a conflict: the folder with the box's files in `changed`, and its deletions in `deleted.txt`. */
   savedTo: string | null
   notReturned: NotReturned[]
@@ -83,7 +80,7 @@ const causeOf = ({ box, local }: Change): string =>
 
 const pathsOf = (changes: Change[]): string[] => changes.map(({ path }) => path).toSorted()
 
-type Outcome = Returned & { rows: Map<string, Sent | null> }
+type Outcome = Returned & { rows: Map<string, Sent | null>; saved?: [string, Signature | null][] }
 
 export const nothingReturned = (): Returned => ({
   written: [],
@@ -136,12 +133,15 @@ const saveConflict = async (
   for (const name of readdirSync(stage)) writeWhole(join(savedTo, name), (to) => cpSync(join(stage, name), to, { recursive: true }))
   saveDeletions(savedTo, pathsOf(changes.filter(({ box, action }) => box === null && action !== 'nothing')))
   const archived = await saveArchives(session, archives, savedTo, limitBytes)
+  // A folder in a file's place is not read.
+  const unread = pathsOf(changes.filter(({ box }) => box === ''))
+  const except = unread.length === 0 ? '' : `There is no copy of ${someOf(unread)}, which is no longer a file in the box. `
   const summary =
     `nothing was changed here, because of ${why}. ` +
-    `The box's files are saved for a week in ${savedTo}/changed, and its deletions in deleted.txt beside that. ${archived.text}${advice}`
-  // A folder in a file's place is not read.
-  const state = changes.some(({ box }) => box === '') || !archived.isWhole ? 'unfinished' : 'conflict'
-  return { ...nothingReturned(), conflicts: paths, isFinal, savedTo, state, rows: new Map(), summary }
+    `The box's files are saved for a week in ${savedTo}/changed, and its deletions in deleted.txt beside that. ${except}${archived.text}${advice}`
+  const state = unread.length > 0 || !archived.isWhole ? 'unfinished' : 'conflict'
+  const saved = changes.filter(({ box }) => box !== '').map(({ path, signature }): [string, Signature | null] => [path, signature])
+  return { ...nothingReturned(), conflicts: paths, isFinal, savedTo, state, rows: new Map(), saved, summary }
 }
 
 const applyOrSave = async (

@@ -41,15 +41,15 @@ list_open() {
   if session_is_readable; then printf 'readable\n\0'; else printf 'unreadable\n\0'; fi
   open_files remote
 }
-list_overwritten() { [ ! -e "$_lh_job/overwritten" ] || cat "$_lh_job/overwritten"; }
 answer() {
   case $request in
     list) listing ;;
     children | ctimes) checked "$request" ;;
     names) checked xargs -0 sh -c 'exec find "$@" -mindepth 1 -maxdepth 1 -print0' sh ;;
     paths) cat > /dev/null; checked find . -name node_modules -prune -o -name .git -prune -o -type f -print0 ;;
-    starts) cat > /dev/null; printf '%s\0' "$_lh_job/began" "$_lh_job/ended" "$_lh_place"-run.[0-9]*/command | checked ctimes ;;
-    open | overwritten) cat > /dev/null; checked "list_$request" ;;
+    starts) cat > /dev/null; printf '%s\0' "$_lh_job/began" "$_lh_place"-run.[0-9]*/command | checked ctimes ;;
+    open) cat > /dev/null; checked list_open ;;
+    collected) cat > /dev/null; checked mkdir -p "$_lh_job/collected.$job_id" ;;
     users) cat > /dev/null; await_ending_commands; print_users ;;
     read) checked xargs -0 cat ;;
     readlink) checked xargs -0 -n 1 readlink ;;
@@ -135,8 +135,6 @@ apply() {
   fi
   [ -f $state/.gitignore ] || { mkdir -p $state && echo '*' > $state/.gitignore; } || return
   [ ! -f "$stage/save" ] || mv "$stage/old.tar" "$archive" || return
-  # A later download or fetch must not take the synced files for the detached command's results.
-  if [ -f "$stage/overwritten" ] && [ -s "$_lh_job/about" ]; then cat "$stage/overwritten" >> "$_lh_job/overwritten" || return; fi
   mv -f "$stage/history" $state/history || return
   case $detached in
     other) [ ! -f "$stage/changes" ] || true > "$_lh_job/replaced" ;;

@@ -65,6 +65,8 @@ export interface TreeUse {
   detached: { name: string; marker: string } | undefined
   /** The box's last detached command, whichever checkout started it. */
   job: LastJob | undefined
+  /** The job whose files no sync may replace: the last detached command, or the job before a server that started without a sync. */
+  uncollected: { name: string; isRunning: boolean } | undefined
 }
 
 export interface BoxFacts extends TreeUse {
@@ -109,7 +111,11 @@ const parseUse = (text: string): TreeUse => {
   const [, name = '', marker] = /^own detached (\S*) (.+)/m.exec(text) ?? []
   const detached = marker === undefined ? undefined : { name, marker }
   if (detached) own.push('detached')
-  return { history: parseHistory(history), others, own, commands, detached, job: parseJob(text) }
+  const job = parseJob(text)
+  const jobName = /^uncollected (.*)/m.exec(text)?.[1]
+  const isRunning = job?.state === 'running' && job.purpose?.role !== 'server'
+  const uncollected = jobName === undefined ? undefined : { name: jobName, isRunning }
+  return { history: parseHistory(history), others, own, commands, detached, job, uncollected }
 }
 
 const parseFacts = (reply: Buffer): BoxFacts => {
@@ -177,12 +183,12 @@ export interface SyncSession {
   /**
    * Lists folders with or without signatures, inode change times or the paths of all files, or reads files or links. A run can also ask
    * after its turn. `problem` is set if the output is incomplete.
-   * - `starts`: the change times of the files that mark a command's start, and the detached command's end.
+   * - `starts`: the change times of the files that mark a command's start.
    * - `open`: the working folder, whether the job's session is `readable`, and the files that are open for writing.
-   * - `overwritten`: the box's list of the detached command's files that syncs have replaced.
+   * - `collected`: marks the job as collected.
    */
   query(
-    request: 'children' | 'names' | 'ctimes' | 'starts' | 'open' | 'overwritten' | 'paths' | 'read' | 'readlink',
+    request: 'children' | 'names' | 'ctimes' | 'starts' | 'open' | 'collected' | 'paths' | 'read' | 'readlink',
     paths: readonly string[],
   ): Promise<{ output: Buffer; problem: string | null }>
   /** Ends the turn. @returns null if a file changed after it was listed; nothing was then applied */

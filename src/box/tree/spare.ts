@@ -1,14 +1,15 @@
-/** Takes the files that a running command may be producing out of a sync. */
+/** Takes the files that a running command may be producing out of a sync, and stops a sync that would replace a job's. */
 import { someOf } from '../../lib/counted.ts'
-import { decideProduced, isDetached, type ProducedAction, stepsWithout, type Writer } from '../../model/repo/producing.ts'
+import { decideProduced, isDetached, isSkippedFor, type ProducedAction, stepsWithout, type Writer } from '../../model/repo/producing.ts'
 import type { Signature } from '../../model/repo/sync.ts'
 import { hashOf } from '../transfer/archive.ts'
 import { sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { hashPossibleEquals } from './box-edits.ts'
 import { localHash } from './changes.ts'
-import type { Steps } from './plan.ts'
+import type { BoxSurvey, Steps } from './plan.ts'
 import { findProduced, findWorkers } from './producers.ts'
 import type { Pairing, Turn } from './turn.ts'
+import { collectIfDownloaded, findUncollected, uncollectedText } from './uncollected.ts'
 
 export interface Spared {
   steps: Steps
@@ -26,10 +27,11 @@ const namesOf = (producers: readonly Writer[]): string => [...new Set(producers.
 
 const adviceFor = (producers: readonly Writer[], { slug, isLibrary }: Pairing): string => {
   const kill = isLibrary ? 'killDetached()' : `"leasehold kill ${slug}"`
-  const asServer = isLibrary ? 'with "server: true"' : 'as a job with "watch: true"'
   const stop = producers.some(isDetached) ? `stop it with ${kill}` : 'interrupt it'
-  const ifServer = producers.some(({ kind }) => kind === 'job') ? `. If it is a server, start it ${asServer}` : ''
-  return `wait for that command to end, or ${stop}${ifServer}`
+  const fetch = producers.some(({ kind }) => kind === 'job')
+    ? `, and then fetch its files with ${isLibrary ? 'syncBack()' : `"leasehold run --id ${slug} --sync-back"`}`
+    : ''
+  return `wait for that command to end, or ${stop}${fetch}`
 }
 
 const workerText = (names: string, workers: readonly Writer[], { isLibrary }: Pairing): string => {
@@ -59,15 +61,16 @@ const classify = async (
   return paths
 }
 
-/** @throws if the checkout has changed such a file too, except in a watch; the turn has then ended */
-export const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): Promise<Spared> => {
+/** @throws if the checkout has changed such a file too; the turn has then ended */
+const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): Promise<Spared> => {
   const { session, record, pairing } = turn
   const inBox = (path: string): Signature | null => steps.replaced.get(path) ?? null
   const changed = [...steps.send, ...steps.remove].filter((path) => inBox(path) !== (record.sent.get(path)?.signature ?? null))
   const withSignatures = (paths: string[]): [string, Signature | null][] => paths.map((path) => [path, inBox(path)])
   const existing = [...steps.send, ...steps.remove].filter((path) => inBox(path) !== null)
   const { workers, all } = await findWorkers(turn, existing)
-  const produced = new Map([...workers, ...(await findProduced(turn, new Map(withSignatures(changed)), all))])
+  const skipped = [...(await findProduced(turn, changed, all))].filter(([path, producers]) => isSkippedFor(producers, path))
+  const produced = new Map<string, Writer[]>([...workers, ...skipped])
   if (produced.size === 0) return { steps, files: new Map(), warnings: [] }
   const { accept, leave, conflict } = await classify(turn, tree, withSignatures([...produced.keys()].toSorted()), workers)
   const describe = (paths: string[], where: string): string => {
@@ -88,4 +91,24 @@ export const spareProduced = async (turn: Turn, tree: WorkTree, steps: Steps): P
   if (conflict.some(isUnreported)) warnings.push(`--watch skipped ${onBothSides}`)
   const rest = stepsWithout(steps, new Set([...accept, ...leave, ...conflict]))
   return { steps: { ...rest, verified: [...steps.verified, ...accept] }, files: new Map(withSignatures([...leave, ...conflict])), warnings }
+}
+
+/** @throws if the sync must stop; the turn has then ended. A watch skips those files instead */
+export const spareFiles = async (turn: Turn, found: BoxSurvey, planned: Steps): Promise<Spared> => {
+  const { session, pairing } = turn
+  const spared = await spareProduced(turn, found.tree, planned)
+  const { steps, files, warnings } = spared
+  const paths = await findUncollected(turn, found, steps)
+  if (paths.length === 0) {
+    if (files.size === 0) await collectIfDownloaded(turn)
+    return spared
+  }
+  const text = await uncollectedText(turn, paths, steps)
+  if (!pairing.partial) {
+    await session.endTurn('leave')
+    throw new Error(`cannot replace ${text}`)
+  }
+  for (const path of paths) files.set(path, steps.replaced.get(path) ?? null)
+  if (paths.some((path) => !pairing.partial?.blocked.has(path))) warnings.push(`--watch skipped ${text}`)
+  return { steps: stepsWithout(steps, new Set(paths)), files, warnings }
 }

@@ -1,7 +1,7 @@
 /** The one way home for a box's edits: checks them against the sync's record, saves the box's commits, and returns its files. */
 import { someOf } from '../../lib/counted.ts'
 import { messageOf } from '../../client/errors.ts'
-import { isDetached, type Producer } from '../../model/repo/producing.ts'
+import { isDetached, isSkippedFor, type Producer } from '../../model/repo/producing.ts'
 import { checkBase } from '../../model/repo/return-check.ts'
 import type { Baseline } from '../../model/repo/returning.ts'
 import { editsBelongTo } from '../../model/repo/sharing.ts'
@@ -13,7 +13,6 @@ import { checkAbandoned, findAbandoned, killAdvice } from './abandoned.ts'
 import type { Keeping } from './backup.ts'
 import { checkReturn, type ReturnFacts } from './check-return.ts'
 import { ignoreRulesOf, type RuleChange } from './ignore.ts'
-import { readJobResults } from './job-results.ts'
 import { findOnlyInBox } from './only-in-box.ts'
 import { findProduced, findWorkers } from './producers.ts'
 import { type BoxTree, listTree } from './read-box.ts'
@@ -23,6 +22,7 @@ import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
 import { saveNewCommits } from './save-commits.ts'
 import type { Run, TreeUse } from './session.ts'
 import { inTurn, type Pairing, type Turn } from './turn.ts'
+import { markCollected } from './uncollected.ts'
 import { abandonedEdits, mayIgnoreResults, newEdits } from './unsaved-edits.ts'
 import { applyChanges, readList, recordChanges } from './update.ts'
 import type { Sides } from './changes.ts'
@@ -111,16 +111,27 @@ const findChangedBy = (turn: Turn, box: BoxTree): Promise<Map<string, Producer[]
   const { sent } = turn.record
   const inBox = (path: string): Signature | null => box.files.get(path) ?? null
   const changed = [...new Set([...sent.keys(), ...box.files.keys()])].filter((path) => inBox(path) !== sent.get(path)?.signature)
-  return findProduced(turn, new Map(changed.map((path) => [path, inBox(path)])))
+  return findProduced(turn, changed)
 }
 
 /**
  * A run never returns what its sync has spared or is about to spare, or a new file that a running command created before it.
- * A fetch returns those files once their command has ended.
+ * A fetch returns those files once their command has ended. A running job's new file waits too: once it counted as sent, each further
+ * write would stop a sync.
  */
-const sparedOf = (by: Returner, record: SyncRecord, produced: ReadonlyMap<string, Producer[]>): Pick<Sides, 'spared' | 'named'> => {
+const sparedOf = (
+  by: Returner,
+  record: SyncRecord,
+  tree: WorkTree,
+  produced: ReadonlyMap<string, Producer[]>,
+): Pick<Sides, 'spared' | 'named'> => {
   const paths = [...produced.keys()]
-  if (by.kind === 'fetch') return { spared: new Set(record.spared.filter((path) => produced.has(path))), named: new Set() }
+  const mustWait = (path: string): boolean => {
+    const producers = produced.get(path) ?? []
+    if (record.sent.has(path) || tree.files.has(path)) return record.spared.includes(path) && isSkippedFor(producers, path)
+    return producers.some(({ kind }) => kind === 'job')
+  }
+  if (by.kind === 'fetch') return { spared: new Set(paths.filter(mustWait)), named: new Set() }
   if (by.kind === 'before-run') return { spared: new Set(paths), named: new Set(paths) }
   const created = paths.filter((path) => !by.synced.sent.has(path) && by.baseline?.earlier.has(path))
   return { spared: new Set([...by.synced.spared, ...created]), named: new Set(by.synced.spared) }
@@ -153,16 +164,17 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
   const rules = await rulesForFetch(turn, tree, earlier)
   const box = await listTree(session, tree, base.sent, { rules })
   const produced = run && !facts.detached ? new Map<string, Producer[]>() : await findChangedBy(turn, box)
-  const { spared, named } = sparedOf(by, record, produced)
+  const { spared, named } = sparedOf(by, record, tree, produced)
   // Earlier entries end with this return, so the copy of their files must be named.
   const sides = { tree, box, base, listed, baseline: run?.baseline, spared, named: earlier.length > 0 ? new Set<string>() : named }
   const warnings = await saveNewCommits(turn, tree, sides.box.repositories, options)
   const checked: ReturnFacts = { tree, synced, stored: record, edits: run ? 'run' : 'earlier', unfinished }
-  const reportJobResults = by.kind === 'fetch' ? await readJobResults(turn) : undefined
-  const isAfterJob = by.kind === 'fetch' && facts.job?.state === 'ended'
+  const isAfterJob = !run && (facts.job?.state === 'ended' || facts.uncollected?.isRunning === false)
   const { workers } = await findWorkers(turn, isAfterJob ? box.files.keys() : [])
-  const { rows, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })
-  if (returned.conflicts.length === 0) returned.incomplete = reportJobResults?.() ?? undefined
+  const { rows, saved, ...returned } = await returnFiles(session, sides, { ...options, check: (edited) => checkReturn(checked, edited) })
+  record.savedByConflict = saved
+  const isBeingWritten = [...workers.keys()].some((path) => record.sent.has(path) || rows.has(path))
+  if (isAfterJob && facts.uncollected && returned.state === 'saved' && spared.size === 0 && !isBeingWritten) await markCollected(turn)
   warnings.push(...returned.warnings, ...(await recordReturn(turn, listed, rows)))
   applyChanges(own.sent, rows)
 

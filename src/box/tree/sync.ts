@@ -18,13 +18,12 @@ import { type BoxEdits, findBoxEdits, planArchive } from './box-edits.ts'
 import { gitOperationNotes } from './git-operation.ts'
 import { readHead } from './head.ts'
 import { imageCopyWarning } from './image-copy.ts'
-import { noteEndedJob, planOverwritten } from './job-results.ts'
 import { type BoxSurvey, plan, type Steps, surveyBox } from './plan.ts'
 import { readRecord, type SyncRecord, writeRecord } from './record.ts'
 import { isReturning, lockReturn, waitForReturn } from './return-lock.ts'
 import type { Run, SyncSession } from './session.ts'
 import { settleUnfinished } from './settle.ts'
-import { type Spared, spareProduced } from './spare.ts'
+import { type Spared, spareFiles } from './spare.ts'
 import { incompleteWarning } from './survey.ts'
 import { reportBranchSwitch, takeOver } from './take-over.ts'
 import { inTurn, type Pairing, type Turn } from './turn.ts'
@@ -93,7 +92,7 @@ const noteReplacement = ({ record, pairing }: Turn, { edited, deleted }: BoxEdit
   writeRecord(pairing.record, { ...readRecord(pairing.record), replacements: record.replacements })
 }
 
-type Protected = Awaited<ReturnType<typeof planArchive>> & Pick<Update, 'overwritten'>
+type Protected = Awaited<ReturnType<typeof planArchive>>
 
 const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, { steps, files: spared }: Spared): Promise<Protected> => {
   const edits = await findBoxEdits(turn.session, tree, turn.record, steps)
@@ -106,7 +105,7 @@ const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, { steps, f
   if (isInstallOutdated) archive.discard.push('.leasehold-install/done')
   // The edits may be those of an install that is still running, or whose client died. That install must run again.
   if (isInstallOutdated || undone.length > 0) archive.discard.push('.leasehold-install/pending')
-  return { ...archive, overwritten: await planOverwritten(turn, archive.save, edits.deleted) }
+  return archive
 }
 
 /** @returns warnings */
@@ -125,13 +124,13 @@ const applySteps = async (
   turn: Turn,
   { tree, isRecordOld, head }: BoxSurvey & { head: Head },
   { steps, files }: Spared,
-  archive: Pick<Update, 'save' | 'overwritten' | 'discard'>,
+  archive: Pick<Update, 'save' | 'discard'>,
 ): Promise<string[] | null> => {
   const { session, record, pairing, run } = turn
   const settingsOf = (one: SyncRecord): string =>
-    JSON.stringify([one.head, one.switches, one.mixedWith, one.foreign, one.unlisted, one.excludes, one.spared, one.endedJob])
+    JSON.stringify([one.head, one.switches, one.mixedWith, one.foreign, one.unlisted, one.excludes, one.spared, one.savedByConflict])
   const before = settingsOf(record)
-  if (!pairing.partial) await noteEndedJob(turn)
+  if (!pairing.partial) record.savedByConflict = undefined
   const unexamined = record.spared.filter((path) => pairing.partial && !pairing.partial.paths.includes(path))
   record.spared = [...unexamined, ...files.keys()]
   const isOtherBranch = record.head !== undefined && record.head.branch !== head.branch
@@ -185,7 +184,7 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
   if (wait) return wait
 
   const aboutAbandoned = pairing.partial ? [] : await checkAbandoned(turn, run)
-  const spared = await spareProduced(turn, tree, planned)
+  const spared = await spareFiles(turn, found, planned)
   const { steps } = spared
   const baseline = run?.kind === 'returning' ? await prepareReturn(session, tree, steps) : undefined
   const archive = await protectEdits(turn, found, spared)

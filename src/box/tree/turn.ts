@@ -30,6 +30,10 @@ export interface Pairing extends CheckoutEdits {
   isClientAlive: (client: string) => Promise<boolean>
   /** Of the lease's detached command, from `placesOf`. */
   places: readonly string[]
+  /** What `logs --download` has saved of a job that has ended. */
+  downloadsOf?: (jobID: string) => string[] | undefined
+  /** `--replace`: the sync archives and replaces the files of an uncollected job. */
+  replacesEdits?: boolean
   /** For suggested commands. */
   slug: string
   /** When the lease was created, and whether no command has run in its box. */

@@ -40,8 +40,6 @@ export interface Update {
   rows: readonly string[]
   /** Paths to put into an archive first. */
   save?: { paths: string[]; archive: string } | undefined
-  /** What to add to the box's list of the job's replaced files. */
-  overwritten?: string[]
   /** Leasehold's own files to delete. */
   discard?: string[]
   /** The files are those of another branch than at the last sync. */
@@ -53,7 +51,7 @@ const inodeLink = (path: string): string[] => (path.startsWith('.git/') ? [] : [
 
 /** Ends the turn, and brings `record` up to date in memory. @returns null if a file changed after it was listed */
 export const updateBox = async (session: SyncSession, record: SyncRecord, update: Update): Promise<Applied | null> => {
-  const { steps = noSteps(), entries = [], rows, save, overwritten = [], discard = [], switchesBranch = false } = update
+  const { steps = noSteps(), entries = [], rows, save, discard = [], switchesBranch = false } = update
   const { send, touch, remove, emptied, displaced, timeGroups, replaced, waitsForNextSecond } = steps
   const facts = await session.facts
   const changedFiles = send.length + remove.length > 0
@@ -85,7 +83,6 @@ export const updateBox = async (session: SyncSession, record: SyncRecord, update
     if (switchesBranch) yield text('switch', [])
     if (facts.isWatched && changedFiles) yield text('inodes', [...send, ...remove].flatMap(inodeLink))
     if (save) yield textEntry('save', nameList(save.paths))
-    if (overwritten.length > 0) yield text('overwritten', overwritten)
     if (targets.length > 0) {
       yield textEntry('targets', nameList(targets.map(([path]) => path)))
       yield text(

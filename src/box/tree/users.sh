@@ -71,7 +71,7 @@ print_command() {
   echo "command $whose $2 $target $session $remains $3"
 }
 
-# Prints the history, a line for each running command, one for the last detached command, and one for each run of another checkout.
+# Prints the history, a line for each running command, one for the last detached command and for an uncollected job, and one for each run of another checkout.
 # Another checkout's run no longer counts when its client has been silent for a minute.
 # A detached command belongs to the checkout that synced last before it started.
 print_users() {
@@ -90,6 +90,7 @@ print_users() {
   job_state=ended
   ! job_runs || job_state=running
   printf '%s\n' "job $job_id $job_state ${job:-$program} $purpose"
+  ! _lh_find_uncollected || printf '%s\n' "uncollected $_lh_name"
   [ $job_state = running ] || return 0
   [ -f "$_lh_job/checkout" ] || echo "${latest:-$checkout}" > "$_lh_job/checkout"
   read -r owner < "$_lh_job/checkout" || return 0

@@ -54,8 +54,7 @@ const onlyForNew = [
 
 const refuseContradictions = (flags: Flags & RunFlags): void => {
   if (flags.json && !flags.detach) throw usageError("--json requires --detach, because the output is otherwise the command's own")
-  if (flags.replace && !(flags.detach && (flags.id ?? flags['reuse']) !== undefined))
-    throw usageError('--replace requires --detach and --id or --reuse')
+  if (flags.replace && (flags.id ?? flags['reuse']) === undefined) throw usageError('--replace requires --id or --reuse')
   if (flags['watch'] && flags['syncBack'])
     throw usageError('--watch cannot be combined with --sync-back: run the command that edits files beside the watch')
   if (flags.detach) {
@@ -105,5 +104,8 @@ export const readRunOptions = ({ flags, ...defaulted }: Defaulted, purpose: RunO
   refuseContradictions(flags)
   const watch = flags['watch'] ? { ttlSeconds: flags['ttl'] as number | undefined } : undefined
   const own = { install, idleSeconds: idleSeconds(flags), watch, ports: readPorts(flags), purpose }
-  return { ...(flags as RunFlags), ...defaulted, ...readTransfer(flags, io), ...own }
+  const transfer = readTransfer(flags, io)
+  if (flags['replace'] && !flags['detach'] && (transfer.sync === null || onlySyncsBack))
+    throw usageError('--replace requires --detach, or a command with --sync')
+  return { ...(flags as RunFlags), ...defaulted, ...transfer, ...own }
 }

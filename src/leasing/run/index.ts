@@ -74,8 +74,9 @@ export const detachInBox = async (
   const { use } = acquired
   const starting = use.call(options.signal, async (signal): Promise<Detached> => {
     const { subfolder, variables, tree } = await prepare(handle, use.connection, { ...options, signal })
+    const isSynced = tree?.record?.spared.length === 0
     try {
-      await replaceDetached(holder, use.connection, { ...options, isNew: handle.isOwn, subfolder, variables, signal })
+      await replaceDetached(holder, use.connection, { ...options, isNew: handle.isOwn, isSynced, subfolder, variables, signal })
     } catch (error) {
       if (hasCode(error, 'connection_lost')) return { kind: 'detached', subfolder, unconfirmed: messageOf(error) }
       throw error

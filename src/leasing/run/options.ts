@@ -17,6 +17,8 @@ export interface PrepareOptions extends Omit<UseOptions, 'as'> {
   sync?: SyncOptions | null
   /** When the sync's summary is reported. Default: `always`. */
   summary?: 'always' | 'if-large'
+  /** The sync archives and replaces the files of a job that has ended, even if it was not collected. */
+  replacesEdits?: boolean | undefined
   /** Runs after the sync. */
   install?: Install | undefined
 }

@@ -48,7 +48,7 @@ export const prepare = async (
   connection: Connection,
   options: PrepareOptions & Partial<Pick<RunOptions, 'stdio' | 'watch'>> & { ifRunning?: 'fail' | 'replace' },
 ): Promise<Prepared> => {
-  const { sync, summary, install, stdio, signal } = options
+  const { sync, summary, install, replacesEdits, stdio, signal } = options
   const variables = { ...gitVariables(connection, sync?.git === true), ...options.variables }
   // A detached command, or one with a terminal, opens a session of its own.
   const need = stdio === undefined || usesTerminal(stdio) ? undefined : 'certain'
@@ -73,7 +73,17 @@ export const prepare = async (
       replacesDetached: options.ifRunning === 'replace',
     }
     const hintsAtEnvFile = isWorkTreeBox && !options.hasEnvFile
-    const tree = await prepareTree(handle, connection, { sync, summary, install, variables, run, hintsAtEnvFile, turn: 'first', signal })
+    const tree = await prepareTree(handle, connection, {
+      sync,
+      summary,
+      install,
+      replacesEdits,
+      variables,
+      run,
+      hintsAtEnvFile,
+      turn: 'first',
+      signal,
+    })
     return { subfolder: tree.subfolder, variables, tree }
   } finally {
     clearTimeout(preparing)

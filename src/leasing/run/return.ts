@@ -44,7 +44,6 @@ export const returnEdits = async ({ holder }: LeaseHandle, connection: Connectio
     const returned = await syncBack(holder, connection, options)
     if ('refusal' in returned) return { state: 'refused', why: returned.refusal }
     if (returned.conflicts.length > 0) return { state: returned.isFinal ? 'final' : 'failed', why: returned.summary, edits: returned.state }
-    if (returned.incomplete) return { state: 'final', why: returned.incomplete.why, edits: returned.state }
     const changes = returned.written.length + returned.deleted.length
     if (changes === 0 && returned.summary !== '') holder.reporter.info(returned.summary)
     return { state: 'saved', edits: returned.state, changes }

@@ -70,17 +70,15 @@ export const awaitCommand = async (
   return { end, durationMs }
 }
 
-/** Records the command's edits, and names the files that it has left in a work tree's box. With nothing to save, it also starts to release the tree. */
+/** Names the files that the command has left in a work tree's box. With nothing to save, it also starts to release the tree. */
 const leaveTree = async (
   { lease }: LeaseHandle,
   { tree, subfolder }: Started,
   end: CommandResult,
-  { download, watch, ports, signal }: RunOptions,
+  { download, signal }: RunOptions,
 ): Promise<void> => {
   if (!tree || tree.returning) return
   const isReachable = end.state === 'ended' && !end.failure && !signal.aborted
-  // A server's run would claim hours of a detached job's writes.
-  if (isReachable && !watch && !ports) await tree.recordEdits?.(signal)
   if (isReachable && isTreeName(lease.reuse ?? '')) await tree.nameNewFiles?.(below(subfolder, download?.paths ?? []), signal)
   if (!download) void tree.release(end.endWord)
 }

@@ -7,6 +7,8 @@ export interface Purpose {
   role: 'job' | 'server'
   /** Paths and patterns below the working folder. */
   downloads: readonly string[]
+  /** Where the command started, for advice. */
+  subfolder?: string
 }
 
 /** A box's last detached command. It is `running` while its supervisor or a process of its session is. */
@@ -23,9 +25,8 @@ export interface LastJob {
 export interface Producer {
   /**
    * `download`, `watch`: an attached run with a download, without or with a watch. `follower`: a waiting `logs --download`.
-   * `unknown`: a detached command whose purpose or open files cannot be read.
    */
-  kind: Purpose['role'] | 'unknown' | 'download' | 'watch' | 'follower'
+  kind: Purpose['role'] | 'download' | 'watch' | 'follower'
   /** Its job or program. */
   name: string
   /** A change time in the box, which sorts as text. Empty if it is unknown, so that every change is later. */
@@ -40,39 +41,23 @@ export interface Writer {
   name: string
 }
 
-export const isDetached = ({ kind }: Writer): boolean => kind === 'job' || kind === 'server' || kind === 'unknown'
+export const isDetached = ({ kind }: Writer): boolean => kind === 'job' || kind === 'server'
 
 export interface ChangedFile {
   path: string
   /** Undefined for a deleted file, whose time is unknown. */
   changedAt: string | undefined
-  /** It is still as an attached run left it. */
-  isOtherRuns: boolean
 }
 
-const mayHaveWritten = ({ kind, claims }: Producer, { path, isOtherRuns }: ChangedFile): boolean => {
-  if (kind === 'server' || kind === 'watch' || kind === 'follower') return claims(path)
-  return kind !== 'job' || claims(path) || !isOtherRuns
-}
+const mayHaveWritten = ({ kind, claims }: Producer, { path }: ChangedFile): boolean => kind === 'job' || kind === 'download' || claims(path)
 
-/** The commands for which a sync leaves a file that has changed in the box. */
+/** The running commands that may have written a file that has changed in the box. */
 export const producersOf = (producers: readonly Producer[], file: ChangedFile): Producer[] =>
   producers.filter((one) => (file.changedAt === undefined || file.changedAt >= one.beganAt) && mayHaveWritten(one, file))
 
-export interface JobSpan {
-  /** As in `Producer`. */
-  beganAt: string
-  /** Undefined while the job runs, or if its end is unknown. */
-  endedAt: string | undefined
-  /** A sync or a fetch has seen all the box's changes since the job's end. */
-  isSettled: boolean
-}
-
-/** Whether a file may have changed while the job ran, whichever command wrote it. @param changedAt undefined for a deleted file */
-export const changedDuring = ({ beganAt, endedAt, isSettled }: JobSpan, changedAt: string | undefined): boolean => {
-  if (changedAt === undefined) return !isSettled
-  return changedAt >= beganAt && (endedAt === undefined || changedAt <= endedAt)
-}
+/** Whether a sync skips a file for its producers. A job's other files stop the sync instead. */
+export const isSkippedFor = (producers: readonly Producer[], path: string): boolean =>
+  producers.some(({ kind, claims }) => kind !== 'job' || claims(path))
 
 /**
  * - `accept`: both sides are equal. The file is recorded as sent, but not replaced, because the command may have it open.

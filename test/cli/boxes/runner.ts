@@ -10,7 +10,6 @@ import { hex } from '../../../src/lib/ids.ts'
 import { exec } from '../../../src/library/commands.ts'
 import { detachedOf } from '../../../src/library/detached.ts'
 import { unsavedDownloads } from '../../../src/library/downloads.ts'
-import { editRecorder } from '../../../src/library/edits.ts'
 import { filesOf } from '../../../src/library/files.ts'
 import { markedCommands } from '../../../src/lib/remote/marked.ts'
 import { openClaims } from '../../../src/store/claims.ts'
@@ -122,7 +121,6 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
       variables: {},
       failedDownloads: new Map(),
       replacements: { prepare() {}, since: async () => false },
-      edits: editRecorder(handle.holder, connection),
     }
     const [files, detached] = [filesOf(use), detachedOf(use)]
     onTestFinished(() => connection.close())
