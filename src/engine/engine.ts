@@ -1,6 +1,7 @@
 /** The engine: the pipelines on one store, started and stopped together. */
 import { hex, uuidv7Hex } from '../lib/ids.ts'
 import type { Provider } from '../providers/contract.ts'
+import { isExpiryPaused, withClockWatch } from '../store/expiry-time.ts'
 import type { Store } from '../store/store.ts'
 import { createBudgets } from './budget/budgets.ts'
 import { createEngineQueue } from './budget/engine-queue.ts'
@@ -110,7 +111,8 @@ export interface Engine {
 export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const { log } = options
   const eventsTtlMs = options.eventsTtlMs ?? defaultEventsTtlSeconds * 1000
-  const store = withEventLog(options.store, eventsTtlMs, log)
+  const logged = withEventLog(options.store, eventsTtlMs, log)
+  const store: Store = logged.dialect === 'postgresql' ? withClockWatch(logged, (now) => liveness.pausedAt(now)) : logged
   const installation = await installationOf(store)
   const replicaId = `re_${uuidv7Hex(Date.now())}${hex(2)}`
   const callsPerSecond = options.callsPerSecond ?? ((): null => null)
@@ -146,12 +148,13 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const pipelines = [
     createPipeline(context, provisionPipeline(context, upkeep)),
     createPipeline(context, expirePipeline(context), (now) => {
+      const isPaused = liveness.paused(now) !== null
       void liveness.catchUp()?.catch(() => {})
-      return liveness.paused(now) !== null
+      return isPaused
     }),
     createPipeline(context, removePipeline(context)),
-    createPipeline(context, sweepPipeline(context)),
-    createPipeline(context, fleetPipeline(context)),
+    createPipeline(context, sweepPipeline(context), (now) => isExpiryPaused(store, now)),
+    createPipeline(context, fleetPipeline(context), (now) => isExpiryPaused(store, now)),
   ]
   const enrolment = createEnrolment(context)
   const leaseChecks = createLeaseChecks(context, options.leaseCheckMs ?? defaultLeaseCheckSeconds * 1000)

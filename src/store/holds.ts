@@ -1,5 +1,6 @@
 /** Holds, which protect a target from deletion, and freezes, which stop deletions in a scope. Every removal checks both. */
 import type { Selectable } from 'kysely'
+import { expiryTime } from './expiry-time.ts'
 import type { FreezesTable, HoldsTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
@@ -43,7 +44,9 @@ export const listHolds = (session: Session, filter: { project: string | null; al
     .selectAll()
     .$if(filter.project !== null, (query) => query.where('project', '=', filter.project))
     .$if(!filter.all, (query) =>
-      query.where('removed_at', 'is', null).where((where) => where.or([where('until_at', 'is', null), where('until_at', '>', filter.now)])),
+      query
+        .where('removed_at', 'is', null)
+        .where((where) => where.or([where('until_at', 'is', null), where('until_at', '>', expiryTime(session, filter.now))])),
     )
     .orderBy('created_at', 'desc')
     .execute()

@@ -2,6 +2,7 @@
 import { sql } from 'kysely'
 import type { HoldFacts } from '../model/removal/blocks.ts'
 import { forkStop, stopText, type Stop, type StopCode } from '../model/installation/stop.ts'
+import { expiryTime } from './expiry-time.ts'
 import type { Session } from './store.ts'
 
 export interface Obstacles {
@@ -23,7 +24,7 @@ export const stopsAmong = ({ frozenScopes }: Obstacles): Stop[] => frozenScopes.
 
 export const readObstacles = async (session: Session, now: number): Promise<Obstacles> => {
   const { rows } = await sql<Row>`select 'hold' as what, id as a, target_type as b, target_id as c, created_at as at
-      from holds where removed_at is null and (until_at is null or until_at > ${now})
+      from holds where removed_at is null and (until_at is null or until_at > ${expiryTime(session, now)})
     union all select 'stop', scope, code, null, since_at from stops
     union all select 'fork', former, null, null, held_since from installation where id = 1
     union all select 'freeze', scope, null, null, 0 from freezes

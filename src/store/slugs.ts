@@ -1,6 +1,7 @@
 /** The leases that have or had a slug, each with what has become of its box. */
 import { sql } from 'kysely'
 import type { Bearer } from '../model/lease/name.ts'
+import { expiryTime } from './expiry-time.ts'
 import type { LeaseRow } from './leases.ts'
 import type { Session, Tx } from './store.ts'
 
@@ -26,8 +27,8 @@ interface Where {
   now: number
 }
 
-const newestFirst = ({ db }: Session, { project, now }: Where) =>
-  db
+const newestFirst = (session: Session, { project, now }: Where) =>
+  session.db
     .selectFrom('leases')
     .leftJoin('instances', (join) => join.onRef('instances.id', '=', 'leases.instance_id').onRef('instances.lease_id', '=', 'leases.id'))
     .select([
@@ -38,14 +39,18 @@ const newestFirst = ({ db }: Session, { project, now }: Where) =>
       'leases.owner_name',
       'leases.job',
       'leases.created_at',
-      boxAt(now).as('box'),
+      boxAt(expiryTime(session, now)).as('box'),
     ])
     .$if(project !== null, (query) => query.where('leases.project', '=', project as string))
     .orderBy('leases.created_at', 'desc')
     .orderBy('leases.id', 'desc')
 
 export const liveBearers = (session: Session, slug: string, where: Where): Promise<BearerRow[]> =>
-  newestFirst(session, where).where('leases.slug', '=', slug).where(hasSlug).where('leases.expires_at', '>', where.now).execute()
+  newestFirst(session, where)
+    .where('leases.slug', '=', slug)
+    .where(hasSlug)
+    .where('leases.expires_at', '>', expiryTime(session, where.now))
+    .execute()
 
 export const newestBearer = (session: Session, slug: string, where: Where): Promise<BearerRow[]> =>
   newestFirst(session, where).where('leases.slug', '=', slug).limit(1).execute()
@@ -67,7 +72,7 @@ export const takeSlug = async (tx: Tx, project: string, slug: string): Promise<b
   const query = tx.db.selectFrom('leases').select(['id', 'state', 'expires_at', 'keep', 'due_at'])
   const holder = await query.where('project', '=', project).where('slug', '=', slug).where(hasSlug).executeTakeFirst()
   if (holder === undefined) return true
-  if (holder.state !== 'active' || holder.expires_at > tx.now || (holder.keep === 1 && holder.due_at !== null)) return false
+  if (holder.state !== 'active' || holder.expires_at > expiryTime(tx, tx.now) || (holder.keep === 1 && holder.due_at !== null)) return false
   await tx.db.updateTable('leases').set({ slug_ceded_at: tx.now }).where('id', '=', holder.id).execute()
   return true
 }

@@ -11,7 +11,13 @@ import type { Schema } from './schema/index.ts'
 export type Db = Kysely<Schema>
 export type DialectName = 'sqlite' | 'postgresql'
 
-export interface Session {
+/** Present where a jump of the database's clock pauses expiry. */
+export interface ClockWatch {
+  /** @param now the database's time, just read @returns the time at which expiry was paused, in ms; null if it is running */
+  readonly pausedAt?: ((now: number) => number | null) | undefined
+}
+
+export interface Session extends ClockWatch {
   readonly db: Db
   readonly dialect: DialectName
   /**
@@ -48,7 +54,7 @@ export interface News {
  */
 export type WriteKind = 'record' | 'bookkeeping'
 
-export interface Store {
+export interface Store extends ClockWatch {
   readonly dialect: DialectName
   /** The time in ms that every statement uses: the server's clock (PostgreSQL), or a monotonic one (SQLite). */
   now(): Promise<number>

@@ -229,54 +229,6 @@ eachStore('a coordinator after downtime', (open) => {
     expect(await events(store, 'clock.downtime')).toHaveLength(1)
   })
 
-  it('a clock that jumps ahead of the monotonic clock pauses expiry at once, with one event, until they agree again', async () => {
-    vi.useFakeTimers({ toFake: ['Date', 'setInterval', 'clearInterval'] })
-    const store = await fresh()
-    const engine = await comesBack(store, true)
-    const lease = await leaseOn(engine, { ttlSeconds: 400, idleTimeoutSeconds: 400 })
-    const wall = Date.now()
-    const marked = async (): Promise<void> => {
-      await vi.advanceTimersByTimeAsync(10_000)
-    }
-    /** Moves the watched clock: the wall clock on SQLite, where work is timed monotonically, and otherwise the database's. */
-    const jump = async (ms: number): Promise<void> => {
-      vi.setSystemTime(wall + (store.dialect === 'sqlite' ? ms : 0))
-      await at(engine, t0 + ms)
-    }
-    await jump(600_000)
-    expect(engine.liveness.paused(t0 + 600_000)).not.toBeNull()
-    /** A liveness mark that overlaps a running one is merged into it, so this marks until the event appears. */
-    const markedUntil = (code: string): Promise<unknown> =>
-      until(async () => {
-        await marked()
-        return (await events(store, code)).length === 1
-      }, code)
-    await markedUntil('clock.jumped')
-    await marked()
-    await marked()
-    expect((await getLease(engine.context, ann, lease.id)).state).toBe('active')
-    // The event is readable shortly before it is durable, and the jump is confirmed only then.
-    await until(() => engine.liveness.paused(), 'it is believed')
-    expect(engine.liveness.paused()).toMatch(/clock ran \d+ s ahead of the monotonic one/)
-    expect(await events(store, 'clock.jumped')).toHaveLength(1)
-    expect(provider.count('remove')).toBe(0)
-    // With the clock back within five minutes of the monotonic one, the lease continues until its own expiry.
-    await jump(0)
-    await markedUntil('clock.agreed')
-    await until(() => engine.liveness.paused() === null, 'expiry goes on')
-    expect((await getLease(engine.context, ann, lease.id)).state).toBe('active')
-    // Control: a clock less than five minutes ahead expires the lease on time.
-    vi.setSystemTime(wall)
-    await store.write(async (tx) => {
-      await tx.db
-        .updateTable('leases')
-        .set({ expires_at: t0 + 200_000, due_at: t0 + 200_000 })
-        .execute()
-    })
-    await at(engine, t0 + 200_000)
-    expect((await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')).state).toBe('expired')
-  })
-
   it('has its own replica record, and marks it as stopped on shutdown', async () => {
     const store = await fresh()
     const engine = await createEngine({ store, providers: [provider], log: silentLog, version: '9.9', watchClocks: false })

@@ -152,6 +152,7 @@ eachStore("the backstop of a fleet's box", (_open, database) => {
     // Control: until adoption the original controls the backstop.
     expect(boxes.secondsLeft(lease)).toBe(3600 + 300)
     await adoptInstallation(restored.context, root, { reason: 'the original is gone', original: 'stopped' })
-    await expect.poll(() => boxes.secondsLeft(lease)).toBe(daySeconds)
+    // Adoption holds it for a day.
+    await expect.poll(() => boxes.secondsLeft(lease)).toBe(daySeconds + 3600)
   })
 })

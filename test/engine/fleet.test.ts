@@ -383,7 +383,7 @@ eachStore('a box returned to its fleet', (open) => {
     const hold = await addHold(engine.context, root, { targetType: 'lease', targetID: lease.id, reason: 'looking' })
     await releaseLease(engine.context, ann, lease.id, {})
     await drain(engine)
-    expect(provider.rearmed.at(-1)).toEqual({ id: lease.cloudID, seconds: 86_400 })
+    expect(provider.rearmed.at(-1)).toEqual({ id: lease.cloudID, seconds: 365 * 86_400 })
     expect(await getLease(engine.context, ann, lease.id)).toMatchObject({ cleanup: { state: 'wiping' } })
     expect(provider.count('clear')).toBe(0)
     expect(provider.contents.get(lease.cloudID as string)).toHaveLength(2)

@@ -68,7 +68,7 @@ it('a lease or hold that is created after a clock jump keeps its time across a r
   onTestFinished(() => clock.mockRestore())
   const newer = await leaseOn(c.engine, fourHours)
   await addHold(c.engine.context, root, { targetType: 'lease', targetID: newer.id, reason: 'wanted', durationSeconds: 3600 })
-  expect(c.engine.liveness.paused()).toContain('ahead of the monotonic one')
+  expect(c.engine.liveness.paused()).toBeNull()
   await c.engine.stop(0)
   // A new process sets the file's clock from the wall clock.
   await advance(c.store, 8 * hour)
@@ -78,4 +78,14 @@ it('a lease or hold that is created after a clock jump keeps its time across a r
   expect(await c.states(older, newer)).toEqual(['expired', 'active'])
   await advance(c.store, 0.2 * hour)
   expect(await c.states(newer)).toEqual(['expired'])
+})
+
+it('a wall clock that is corrected forwards pauses nothing, and ends nothing early', async () => {
+  const c = await coordinator()
+  const [long, short] = [await leaseOn(c.engine, fourHours), await leaseOn(c.engine, { ttlSeconds: 30 })]
+  const wall = Date.now
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => wall() + 8 * hour)
+  onTestFinished(() => clock.mockRestore())
+  await advance(c.store, 31_000)
+  expect(await c.states(long, short)).toEqual(['active', 'expired'])
 })

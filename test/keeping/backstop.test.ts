@@ -87,7 +87,7 @@ describe('the backstop', () => {
     expect((await holdLease(e, box.lease)).warning).toBeUndefined()
     const { tags } = [...e.world.fake.resources.values()].find(({ name }) => name === box.machine)
     expect(Object.entries(tags).filter(([key]) => key.includes('backstop'))).toEqual([
-      ['leasehold_backstop_40', expect.stringMatching(/^8\d{4}-/)],
+      ['leasehold_backstop_40', expect.stringMatching(/^31536000-/)],
     ])
   })
 

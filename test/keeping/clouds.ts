@@ -24,8 +24,8 @@ const set = (object, key, value) => {
   return () => (before === undefined ? delete object[key] : Object.assign(object, { [key]: before }))
 }
 
-const engineOn = async (provider, config, input = { sshPublicKey }) => {
-  const e = await cloudEngine(provider, 'cloud', config, { input })
+const engineOn = async (provider, config, input = { sshPublicKey }, options = {}) => {
+  const e = await cloudEngine(provider, 'cloud', config, { input, ...options })
   return Object.assign(e, {
     /** Lets time pass, with the periodic tasks. */
     async pass(minutes, stepMinutes = 1) {
@@ -48,14 +48,14 @@ const engineOn = async (provider, config, input = { sshPublicKey }) => {
 }
 
 /** The cloud's clock follows the engine's. */
-export const simulated = async (settings = {}) => {
+export const simulated = async (settings = {}, options = {}) => {
   const folder = mkdtempSync(join(tmpdir(), 'keeping-'))
   let start = Date.now() - elapsed() - slept()
   const now = () => start + elapsed() + slept()
   const provider = createSimulatedProvider({ dataFolder: folder, now })
   const cloud = openCloud(join(folder, 'simulated.db'), now)
   onTestFinished(() => cloud.close())
-  const e = await engineOn(provider, { group: 'full', cascade: 'auto-delete', locations: ['sim-a'], ...settings }, {})
+  const e = await engineOn(provider, { group: 'full', cascade: 'auto-delete', locations: ['sim-a'], ...settings }, {}, options)
   start = (await elapse(e.store, 0)) - elapsed() - slept()
   const exists = (id) => ['terminated', 'deleted', undefined].every((state) => cloud.get(id)?.state !== state)
   const label = (id, key, value) => {

@@ -30,12 +30,13 @@ it.each(Object.keys(signs))('%s postpones the backstop within minutes, and lifti
   const box = await e.box(hours(4))
   const lift = await signs[sign](e, box)
   await e.pass(3)
-  expect(await hoursLeft(e, box)).toBe(24)
+  const postponed = sign === 'a hold' ? 365 * 24 : 24
+  expect(await hoursLeft(e, box)).toBe(postponed)
   expect(await answer(e, box.lease.id, 'then')).toContainEqual(
     expect.stringContaining('Without a running coordinator, it would be destroyed'),
   )
   await extendLease(e.engine.context, root, box.lease.id, 3600)
-  expect(await hoursLeft(e, box)).toBe(24)
+  expect(await hoursLeft(e, box)).toBe(postponed)
   await lift()
   await e.pass(3)
   expect(await hoursLeft(e, box)).toBe(5)
@@ -54,7 +55,7 @@ it('a hold on a disk that no record names postpones the backstop of its machine 
     targetID: `simulated/sim-a/${boxes[0].member}`,
     reason: 'wanted',
   })
-  expect(await left()).toEqual([24, 4])
+  expect(await left()).toEqual([365 * 24, 4])
   await removeHold(e.engine.context, root, id)
   expect(await left()).toEqual([4, 4])
 })

@@ -118,7 +118,7 @@ describe('a machine that is newer than the backup', () => {
     expect(e.exists(box.machine)).toBe(true)
     await expect(discardNow(e, box.machine)).rejects.toThrow('First lift the hold')
     await removeHold(e.engine.context, root, id)
-    await e.pass(28 * 60, 240)
+    await e.pass(32 * 60, 240)
     expect(e.exists(box.machine)).toBe(false)
   })
 

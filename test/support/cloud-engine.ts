@@ -14,14 +14,18 @@ import { sweepsAs } from './sweep-settings.ts'
  * @param input added to every lease
  * @param pauseMs real time between steps of the engine's clock, for a real service
  */
-export const cloudEngine = async (provider, name, config, { input = {}, pauseMs = 0 } = {}) => {
-  const database = sqliteDatabase()
+export const cloudEngine = async (
+  provider,
+  name,
+  config,
+  { input = {}, pauseMs = 0, database = sqliteDatabase(), watchClocks = false } = {},
+) => {
   const store = await database.open()
   onTestFinished(async () => {
     await store.close()
     await database.drop()
   })
-  const engine = await manualEngine(store, provider, { sweeps: sweepsAs({ mode: 'delete', graceMs: 1000 }) })
+  const engine = await manualEngine(store, provider, { watchClocks, sweeps: sweepsAs({ mode: 'delete', graceMs: 1000 }) })
   await store.write(({ db }) => db.deleteFrom('cleanups').execute())
   await store.write(({ db }) => db.deleteFrom('backends').execute())
   await addBackend(engine.context, root, { name, provider: provider.name, config })

@@ -47,6 +47,7 @@ const releaseOnly = [
   'test/prune/chart/real-swarm.test.ts',
   'test/compat/{boxes,minimum-version}.test.ts',
   'test/system/restore-guide.test.ts',
+  'test/keeping/postgres-faults.test.ts',
   'test/system/services-kill.test.ts',
   'test/providers/docker/{engines,pull}.test.ts',
   'test/prune/loop/real-{adoption,swarm}.test.ts',

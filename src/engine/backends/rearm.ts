@@ -3,17 +3,20 @@ import { errorText } from '../../lib/redact.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import { stopForPossibleCopy, type Stop } from '../../model/installation/stop.ts'
 import type { Provider, ResourceIdentity, UpdateOutcome } from '../../providers/contract.ts'
-import { recordBackstop } from '../../store/attempts.ts'
+import { attemptsOf, recordBackstop } from '../../store/attempts.ts'
 import { lockedNow, type QueueTable } from '../../store/due.ts'
 import { recheckBox } from '../../store/fleets.ts'
 import { readInstallation } from '../../store/installation.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { readObstacles, stopsAmong } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
+import { watchNow } from '../../store/watch.ts'
 import type { EngineContext } from '../context.ts'
 import { isLockValid, type RowLock } from '../pipeline/index.ts'
 import { fallbackTiming } from '../../model/provision/timing.ts'
 import { callProvider } from './call.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
+import { readHeldLifetime, recordedTargets } from './held-lifetime.ts'
 
 /** How long after its lease's TTL a box ends itself, so that the coordinator's removal comes first. */
 export const backstopSeconds = (provider: Pick<Provider, 'backstopSeconds'>): number =>
@@ -29,8 +32,12 @@ export interface Backstop {
   /** The lock on the row that requires the update. */
   lock: RowLock
   table: QueueTable
-  /** See `RearmContext`. */
+  /** The backstop's loop postpones it, and has already counted the holds. See also `RearmContext`. */
   outranks?: true
+  /** The call only delays the backstop, for a hold or freeze, so it is allowed while this database may be a copy. */
+  onlyDelays?: boolean
+  /** The backstop's loop moves it back. */
+  restores?: true
   /** Receives the provider's reason if the call fails. */
   onError?: (why: string) => void
 }
@@ -74,7 +81,8 @@ const tryRearm = async (context: EngineContext, backstop: Backstop, lifetimeSeco
   const move = provider.rearm?.bind(provider)
   if (!move) return 'none'
   const { stops, order } = await context.store.read((session) => readStopsAndOrder(session, backstop))
-  if (stopForPossibleCopy({ scope: identity.scope, at: backstop.madeAt }, stops) !== null) return 'stopped'
+  const binding = backstop.onlyDelays ? stops.filter(({ madeBefore }) => madeBefore !== undefined) : stops
+  if (stopForPossibleCopy({ scope: identity.scope, at: backstop.madeAt }, binding) !== null) return 'stopped'
   const isValid = (): boolean => isLockValid(lock)
   if (order === null || !isValid()) return 'failed'
   let moving: Promise<UpdateOutcome> | undefined
@@ -105,10 +113,32 @@ const tryRearm = async (context: EngineContext, backstop: Backstop, lifetimeSeco
   }
 }
 
-/** By default, sets the backstop to 24 h from now. A failure is logged, and the next run retries. */
+/** @returns the shortest lifetime that the recorded holds allow, in seconds, and the attempt if a sign keeps its machine */
+const readKept = async (
+  { store }: EngineContext,
+  { instanceId, identity }: Backstop,
+): Promise<{ seconds: number; attemptIds: string[] }> => {
+  const now = await store.now()
+  return store.read(async (session) => {
+    const [instance] = await instancesByIds(session, [instanceId])
+    const attempt = (await attemptsOf(session, [instanceId])).find((one) => one.immutable_id === identity.immutableId)
+    if (!instance || !attempt) return { seconds: 0, attemptIds: [] }
+    const seconds = await readHeldLifetime(session, recordedTargets(instance, attempt), now)
+    return { seconds, attemptIds: attempt.kept_since === null ? [] : [attempt.id] }
+  })
+}
+
+/** By default, sets the backstop to 24 h from now, but never to before the end of a hold. A failure is logged, and the next run retries. */
 export const rearm = async (context: EngineContext, backstop: Backstop, lifetimeSeconds = retainSeconds): Promise<Moved> => {
-  const moved = await tryRearm(context, backstop, lifetimeSeconds)
-  if (moved === 'moved' && backstop.provider.backstop === 'destroys')
-    await context.store.write((tx) => recordBackstop(tx, backstop, { backstop: 'moved', backstop_at: tx.now + lifetimeSeconds * 1000 }))
+  const kept = backstop.outranks ? null : await readKept(context, backstop)
+  const seconds = Math.max(lifetimeSeconds, kept?.seconds ?? 0)
+  const moved = await tryRearm(context, backstop, seconds)
+  if (moved !== 'moved') return moved
+  if (backstop.provider.backstop === 'destroys')
+    await context.store.write((tx) =>
+      recordBackstop(tx, backstop, { backstop: 'moved', backstop_at: expiryTime(tx, tx.now) + seconds * 1000 }),
+    )
+  // Only the backstop's loop finds a hold on a member that no record names, such as a disk that was attached later.
+  if (kept?.attemptIds.length && !backstop.restores) await context.store.write((tx) => watchNow(tx, kept.attemptIds))
   return moved
 }

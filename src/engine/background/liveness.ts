@@ -1,13 +1,14 @@
 /**
  * Keeps downtime from counting as idle time. The replica records a heartbeat every 10 s. Idle deadlines that fell into a gap between
- * heartbeats are extended before the API responds and before expiry runs, whether the process was down, stopped or suspended. A clock jump
- * pauses expiry.
+ * heartbeats are extended before the API responds and before expiry runs, whether the process was down, stopped or suspended. A jump of
+ * PostgreSQL's clock pauses expiry. SQLite's clock is monotonic, so a jump of the wall clock is only recorded for the next start.
  */
 import { steadyNow } from '../../lib/clock.ts'
 import { downtimeExtension } from '../../model/lease/clocks.ts'
 import { errorText } from '../../lib/redact.ts'
-import { recordJump, redateAfterJump } from '../../store/clock-jump.ts'
+import { recordJump, redateAfterCorrection, redateAfterJump } from '../../store/clock-jump.ts'
 import { appendEvents } from '../../store/events.ts'
+import { jumpMs } from '../../store/expiry-time.ts'
 import { extendIdleDeadlines } from '../../store/leases.ts'
 import { lastAliveMark, markAlive } from '../../store/replicas.ts'
 import type { Store, Tx } from '../../store/store.ts'
@@ -18,7 +19,6 @@ import { releaseDeadReplicas, register, type Self } from './replica.ts'
 
 const markEveryMs = 10_000
 const gapMs = 60_000
-const jumpMs = 300_000
 
 export interface Liveness extends Pick<Periodic, 'runDue'> {
   /** Registers this process, and extends the idle deadlines that fell into the preceding downtime. */
@@ -31,9 +31,13 @@ export interface Liveness extends Pick<Periodic, 'runDue'> {
    * @param now the database's time, if just read, so that a clock jump is noticed before the next heartbeat
    */
   paused(now?: number): string | null
+  /** See `ClockWatch`. */
+  pausedAt(now: number): number | null
   /** The wall clock minus the database's clock, in ms. */
   skewMs(): number
 }
+
+const jumpText = (aheadMs: number): string => `the database's clock jumped ${Math.round(aheadMs / 60_000)} minutes ahead`
 
 const extendDeadlines = async (tx: Tx, last: number | null, self: Self): Promise<void> => {
   const gap = downtimeExtension(last, tx.now)
@@ -51,7 +55,9 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
   let markedAt = steadyNow()
   let ownMark: number | null = null
   let marking: Promise<void> | undefined
-  let pausedBecause: string | null = null
+  let isJumpRecorded = false
+  /** Set as soon as any reader sees a jump, and cleared once the times that were written during it are corrected. */
+  let pause: { at: number; aheadMs: number } | null = null
   let skew = 0
   const outages = (): number => store.outages?.() ?? 0
   let handledOutages = outages()
@@ -61,46 +67,47 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
 
   const aheadMs = (now: number): number =>
     (store.dialect === 'sqlite' ? Date.now() : now) - start.reference - (steadyNow() - start.monotonic)
-  const jumpText = (ahead: number): string =>
-    `the ${store.dialect === 'sqlite' ? 'wall' : "database's"} clock ran ${Math.round(ahead / 1000)} s ahead of the monotonic one`
 
-  /**
-   * Emits an event when a clock jumps or agrees again.
-   * @returns why expiry is paused, which applies once the transaction commits
-   */
-  const watchClocks = async (tx: Tx): Promise<string | null> => {
+  const noticeJump = (now: number): void => {
+    if (pause !== null || !watch || store.dialect === 'sqlite' || ownMark === null) return
+    const ahead = aheadMs(now)
+    if (ahead > jumpMs) pause = { at: Math.floor(now - ahead), aheadMs: ahead }
+  }
+
+  /** Emits an event when a clock jumps or agrees again. @returns whether it is ahead */
+  const watchClocks = async (tx: Tx): Promise<boolean> => {
     skew = Date.now() - tx.now
+    noticeJump(tx.now)
     const ahead = aheadMs(tx.now)
-    const about = { project: null, targets: [{ type: 'replica', id: self.id, name: self.host }] }
-    if (ahead > jumpMs && pausedBecause === null) {
-      log.error({ aheadMs: ahead }, 'a clock jumped; expiry is paused')
-      await appendEvents(tx, [event(tx, 'clock.jumped', { seconds: Math.round(ahead / 1000) }, about)])
-      await recordJump(tx, self.id, tx.now)
-      return jumpText(ahead)
-    }
-    if (ahead > jumpMs || pausedBecause === null) return pausedBecause
-    await recordJump(tx, self.id, null)
-    await appendEvents(tx, [event(tx, 'clock.agreed', {}, about)])
-    return null
+    const isAhead = ahead > jumpMs
+    const seconds = Math.round(ahead / 1000)
+    const target = { type: 'replica', id: self.id, name: self.host }
+    if (isAhead === isJumpRecorded) return isAhead
+    const about = { project: null, targets: [target] }
+    await appendEvents(tx, [isAhead ? event(tx, 'clock.jumped', { seconds }, about) : event(tx, 'clock.agreed', {}, about)])
+    await recordJump(tx, self.id, isAhead ? tx.now : null)
+    return isAhead
   }
 
   const mark = (): Promise<void> => {
     marking ??= store
       .write(async (tx) => {
+        await redateAfterCorrection(tx)
         const others = await lastAliveMark(tx, self.id)
         const last = others === null ? ownMark : Math.max(others, ownMark ?? 0)
         // Heartbeats fail during a database outage, however short it is.
         const seen = outages()
         if (seen !== handledOutages) await extendDeadlines(tx, ownMark, self)
         else if (last !== null && tx.now - last > gapMs) await extendDeadlines(tx, last, self)
-        const why = await watchClocks(tx)
+        const isAhead = await watchClocks(tx)
         await markAlive(tx, self.id, skew)
         await releaseDeadReplicas(tx, self)
-        return { now: tx.now, why, seen }
+        return { now: tx.now, isAhead, seen }
       })
-      .then(({ now, why, seen }) => {
+      .then(({ now, isAhead, seen }) => {
         handledOutages = seen
-        pausedBecause = why
+        isJumpRecorded = isAhead
+        if (!isAhead) pause = null
         ownMark = now
         markedAt = steadyNow()
       })
@@ -110,9 +117,9 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
     return marking
   }
   const stalled = (): boolean => watch && (outages() !== handledOutages || steadyNow() - markedAt > gapMs)
-  /** A lease that is created after a jump keeps its time across a restart only if the jump was recorded first. */
+  /** What is created after a jump can be corrected later only if the jump was recorded first. */
   const hasUnrecordedJump = (): boolean =>
-    watch && store.dialect === 'sqlite' && ownMark !== null && pausedBecause === null && aheadMs(ownMark) > jumpMs
+    watch && !isJumpRecorded && ownMark !== null && (store.dialect === 'sqlite' ? aheadMs(ownMark) > jumpMs : pause !== null)
 
   const task = periodic({
     everyMs: markEveryMs,
@@ -127,6 +134,7 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
       ownMark = await store.write(async (tx) => {
         await releaseDeadReplicas(tx, self)
         await redateAfterJump(tx)
+        await redateAfterCorrection(tx)
         await extendDeadlines(tx, await lastAliveMark(tx, self.id), self)
         skew = Date.now() - tx.now
         await register(tx, self, skew)
@@ -146,9 +154,12 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
     catchUp: () => (stalled() || hasUnrecordedJump() ? mark() : undefined),
     paused: (now) => {
       if (stalled()) return 'the coordinator or its database was unavailable; extending idle deadlines first'
-      if (pausedBecause !== null || !watch || now === undefined) return pausedBecause
-      const ahead = aheadMs(now)
-      return ahead > jumpMs ? jumpText(ahead) : null
+      if (now !== undefined) noticeJump(now)
+      return pause && jumpText(pause.aheadMs)
+    },
+    pausedAt: (now) => {
+      noticeJump(now)
+      return pause?.at ?? null
     },
     skewMs: () => skew,
   }

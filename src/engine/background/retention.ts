@@ -12,6 +12,7 @@ import { tallyRemovals } from '../../store/removal-tally.ts'
 import { dropSilentReplicas } from '../../store/replicas.ts'
 import type { EngineContext } from '../context.ts'
 import { periodic, type Periodic } from '../pipeline/periodic.ts'
+import { isExpiryPaused } from '../../store/expiry-time.ts'
 
 const everyMs = 3_600_000
 const page = 100
@@ -89,6 +90,7 @@ export const createRetention = (context: EngineContext, ttlMs: number, policy: R
     everyMs,
     overlap: 'queue',
     async work() {
+      if (isExpiryPaused(context.store, await context.store.now())) return
       after = await expireEvents(context, ttlMs, after, stopped)
       await compactOld(context, policy, stopped)
     },

@@ -38,7 +38,12 @@ import { readKeeping, readPartly, type Keeping } from '../keeping/read.ts'
 import type { Watched } from '../groups/watched.ts'
 import { callProvider, noOutcome } from '../backends/call.ts'
 import { recordKept } from './kept.ts'
-import { backstopOf, restoreBackstop, type Look } from './restore.ts'
+import { backstopOf, restoreBackstop, shortenBackstop, type Look } from './restore.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
+import { readHeldLifetime } from '../backends/held-lifetime.ts'
+import { stopForPossibleCopy } from '../../model/installation/stop.ts'
+import { isHeldOrFrozen } from '../../model/removal/blocks.ts'
+import { readObstacles, stopsAmong } from '../../store/obstacles.ts'
 
 /** A kept machine whose backstop destroys it, and did not move. */
 export interface Unmoved {
@@ -82,15 +87,47 @@ const labelSaved = async (look: Look, { members }: Keeping, signs: readonly Sign
   }
 }
 
+/** What a hold on the machine may name. Unless the whole group was read, a member may be missing. */
+interface Covered {
+  target: Keeping['target']
+  isWhole: boolean
+}
+
+interface Postponement {
+  seconds: number
+  /** A later deadline is brought back, as after a long hold was lifted. */
+  mayShorten: boolean
+  onlyDelays: boolean
+}
+
+const planPostponement = (look: Look, { target, isWhole }: Covered, shownAt: number | undefined): Promise<Postponement> =>
+  look.context.store.read(async (session) => {
+    const { provider, attempt, machine, lease, now } = look
+    const renewal = lease && isLive(lease.state) && !look.removal ? holdBackstopSeconds(provider) : retainSeconds
+    const seconds = Math.max(renewal, await readHeldLifetime(session, target, now))
+    const obstacles = await readObstacles(session, now)
+    if (stopForPossibleCopy({ scope: machine.scope, at: attempt.opened_at }, stopsAmong(obstacles)) === null)
+      return { seconds, mayShorten: isWhole, onlyDelays: false }
+    // A backstop that only stops its machine is not recorded. If it is not shown either, it may already last as long as the hold.
+    const isKnown = shownAt !== undefined || provider.backstop === 'destroys'
+    const onlyDelays = isHeldOrFrozen(target, obstacles.holds, obstacles.frozenScopes)
+    return { seconds: isKnown ? renewal : seconds, mayShorten: false, onlyDelays }
+  })
+
 /** @returns whether the machine now shows a postponed deadline, or has no backstop to postpone */
-const postpone = async (look: Look, before: FoundResource | undefined): Promise<'moved' | 'failed' | 'impossible'> => {
-  const { context, provider, machine, config, lease, now, signal } = look
-  const seconds = lease && isLive(lease.state) && !look.removal ? holdBackstopSeconds(provider) : retainSeconds
-  const wanted = now + seconds * 1000
+const postpone = async (look: Look, covered: Covered, before: FoundResource | undefined): Promise<'moved' | 'failed' | 'impossible'> => {
+  const { context, provider, machine, config, now, signal } = look
   if (provider.rearm === undefined) return 'impossible'
-  if (before?.backstopAt !== undefined && before.backstopAt >= wanted) return 'moved'
-  const moved = await rearm(context, { ...backstopOf(look), outranks: true }, seconds)
-  if (moved !== 'moved') return 'failed'
+  const { seconds, mayShorten, onlyDelays } = await planPostponement(look, covered, before?.backstopAt)
+  const wanted = expiryTime(context.store, now) + seconds * 1000
+  const current = before?.backstopAt ?? (mayShorten ? null : recordedDeadline(provider, look))
+  const write = () => rearm(context, { ...backstopOf(look), outranks: true, onlyDelays }, seconds)
+  if (current !== null && current >= wanted) {
+    // If this fails, the machine is still safe, and the next look tries again.
+    if (mayShorten && current > wanted + keptLookMs) await write()
+    return 'moved'
+  }
+  if ((await write()) !== 'moved') return 'failed'
   if (before?.backstopAt === undefined) return 'moved'
   const read = await callProvider(provider, `reading ${machine.nativeId}`, { signal, ifThrottled: 'defer', failed: noOutcome }, (call) =>
     provider.read(machine, config, { ...call, skipsDependents: true }),
@@ -170,8 +207,10 @@ const lookAt = async (look: Look): Promise<Looked> => {
   if (!postponesBackstop(signs, { ...keeping, isUnderReview: removal !== undefined && isUnderReview(removal.facts.removal) })) {
     if (found) await clearUnmoved(look, null)
     const isCertain = !keeping.isPartial && keeping.members.every(({ labels }) => labels !== null) && signsWith(signs, 'doubt').length === 0
+    if (attempt.kept_since !== null && isWhole && !isCertain) await shortenBackstop(look, found?.backstopAt)
     // The next look notices a sign that was set during the write.
-    if (attempt.kept_since !== null && isCertain && (await restoreBackstop(look))) return { nextAt: now + retryLookMs, unmoved: null }
+    if (attempt.kept_since !== null && isCertain && (await restoreBackstop(look, found?.backstopAt)))
+      return { nextAt: now + retryLookMs, unmoved: null }
     const nextAt = Math.min(...[deadline, found?.backstopAt].map((at) => (at == null ? now + keptLookMs * 24 : nextLookAt(at, now))))
     if (!found && attempt.listed_signs !== null) return { nextAt: Math.min(nextAt, now + lookAheadMs), unmoved: null }
     const wasKept = attempt.kept_since !== null || (!found && removal?.row.kept_since != null)
@@ -180,8 +219,10 @@ const lookAt = async (look: Look): Promise<Looked> => {
   // A pool's box that is newer than a backup has a backstop, even if it shows no deadline.
   const hasBackstop =
     provider.backstop !== 'none' && (earliest !== Infinity || (isNewerThanBackup(attempt) && provider.rearm !== undefined))
-  const outcome = hasBackstop ? await postpone(look, found) : 'moved'
-  const nextAt = outcome === 'failed' ? retryLookAt(earliest, now) : now + keptLookMs
+  const outcome = hasBackstop ? await postpone(look, { target: keeping.target, isWhole }, found) : 'moved'
+  // A deadline that is over a day away can wait an hour. A provider's maximum lifespan may never allow the hold's.
+  const isDistant = earliest !== Infinity && earliest > now + holdBackstopSeconds(provider) * 1000
+  const nextAt = outcome === 'failed' && !isDistant ? retryLookAt(earliest, now) : now + keptLookMs
   if (outcome === 'moved' || !backstopDestroys(provider, attempt)) {
     await clearUnmoved(look, 'moved')
     return { nextAt, unmoved: null }

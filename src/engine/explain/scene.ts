@@ -1,6 +1,6 @@
 /** What decides the fate of a ref's resources now, besides their own records: blocks, problems of the account, and the backstop. */
 import { iso } from '../../lib/iso-time.ts'
-import type { Backstop, Blocker, Cause } from '../../model/explain/forecast.ts'
+import { endOfBlocks, postponesBackstop, type Backstop, type Blocker, type Cause } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
 import { idleLifeMs } from '../../model/fleet/index.ts'
 import type { Ref } from '../../model/ids.ts'
@@ -18,7 +18,7 @@ import { activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
 import { isInState } from '../../store/removals.ts'
 import type { StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
-import { firesWithinMs, keptLookMs, restoredDeadline } from '../../model/keeping/backstop.ts'
+import { firesWithinMs, heldLifetimeSeconds, keptLookMs, restoredDeadline } from '../../model/keeping/backstop.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
 import { backstopDestroys, recordedDeadline } from '../keeping/deadline.ts'
@@ -170,6 +170,7 @@ export const backstopOf = (
   provider: Provider | undefined,
   records: Parameters<typeof recordedDeadline>[1],
   now: number,
+  blocks: readonly Blocker[] = [],
 ): Omit<Backstop, 'isPostponed'> | undefined => {
   const { attempt, instance } = records
   if (!provider || !attempt || attempt.backstop === 'off' || (attempt.machine_ended_at !== null && attempt.outcome === 'bound'))
@@ -194,10 +195,12 @@ export const backstopOf = (
   if (!moves || attempt.kept_since === null) return backstop
   // A backstop that only stops its machine is postponed at every look too, but its new deadline is not recorded.
   const lookedAt = Math.max(attempt.kept_since, now - keptLookMs)
+  const holds = blocks.some(({ kind }) => kind === 'stop') ? [] : blocks.filter((one) => one.kind === 'hold' && postponesBackstop(one))
+  const seconds = Math.max(retainSeconds, heldLifetimeSeconds(endOfBlocks(holds), lookedAt))
   return {
     ...backstop,
     restoredAt: originalAt === undefined ? undefined : restoredDeadline(originalAt, now),
-    postponedTo: provider.backstop === 'stops' ? lookedAt + retainSeconds * 1000 : undefined,
+    postponedTo: provider.backstop === 'stops' ? lookedAt + seconds * 1000 : undefined,
   }
 }
 
@@ -218,7 +221,7 @@ export const withBackstopOf = <C extends Pick<Conclusion, 'outlook'>>(
   { attempt, isPostponed, seenAt = 0, orphan }: BackstopOptions,
 ): C => {
   if (owner.findings.some(({ code }) => code === 'backstop-lost')) return conclusion
-  const backstop = backstopOf(provider, { ...owner, attempt }, now)
+  const backstop = backstopOf(provider, { ...owner, attempt }, now, conclusion.outlook?.blocks)
   if (!backstop || !conclusion.outlook || seenAt > backstop.at + firesWithinMs) return conclusion
   return { ...conclusion, outlook: { ...conclusion.outlook, backstop: { ...backstop, isPostponed, holdTarget: orphan } } }
 }

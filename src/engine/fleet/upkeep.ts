@@ -20,6 +20,7 @@ import { checkPoolBox } from './verify.ts'
 import { reschedule } from '../provision/reschedule.ts'
 import { recountFleet } from './wake.ts'
 import { wipeBox } from './wipe.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 const retryMs = 30_000
 const grantRetryMs = 3000
@@ -98,7 +99,7 @@ const arm = async (
   if (!(await grant(context, lock, work, provider, identity))) return reschedule(context, lock, work, { dueIn: grantRetryMs })
   if (provider.rearm === undefined) return reschedule(context, lock, work, { dueIn: null })
   const now = await context.store.now()
-  const remainingMs = lifetimeMs(lease, now)
+  const remainingMs = lifetimeMs(lease, expiryTime(context.store, now, lease.created_at))
   // The lease has expired, so its removal follows.
   if (remainingMs <= 0) return reschedule(context, lock, work, { dueIn: null })
   const seconds = Math.max(1, Math.ceil(remainingMs / 1000)) + backstopSeconds(provider)

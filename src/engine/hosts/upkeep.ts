@@ -23,6 +23,7 @@ import { reload, type ProvisionWork } from '../provision/load.ts'
 import { instanceTarget, reportFinding, resolveAbout } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
 import { hostPolicy } from '../backends/host-policy.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 /** The create's deadline is the latest time at which the host can have been allocated. */
 export const releasableAt = ({ providers }: EngineContext, { instance, attempt }: HostRecord): number =>
@@ -96,7 +97,7 @@ export const tendHost = async (context: EngineContext, lock: RowLock, work: Prov
     const host = await hostRecord(tx, instance)
     if (check.kind !== 'unknown') await reportIfForgotten(context, tx, host, signs)
     const at = isIdle ? await releaseAt(context, tx, host, tx.now) : null
-    const isDue = typeof at === 'number' && at <= tx.now
+    const isDue = typeof at === 'number' && at <= expiryTime(tx, tx.now)
     if (isDue && signs.length > 0) await reportKeptHost(tx, { instance, attempt }, signs)
     else if (check.kind !== 'unknown' && instance.state === 'idle') await resolveAbout(tx, 'instance', [instance.id], 'kept')
     const cause = check.kind === 'ended' ? 'host-vanished' : isDue && signs.length === 0 ? 'host-idle' : null

@@ -21,6 +21,7 @@ import { openRemovals } from '../remove/open.ts'
 import { batch, type PipelineSpec } from '../pipeline/index.ts'
 import { event, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
 import { warnOfTtl } from './ending.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 const retainedCheckMs = 3_600_000
 const settlePollMs = 5_000
@@ -86,7 +87,7 @@ const applyDue = async (tx: Tx, context: EngineContext, rows: readonly Locked[],
   const fences = new Map(rows.map((row) => [row.id, row.fence]))
   const decided = rows.map((one): Outcome => {
     const lease = leases.get(one.id) ?? null
-    return { lease, decision: lease ? decideDue(leaseFacts(lease), tx.now) : { kind: 'nothing' } }
+    return { lease, decision: lease ? decideDue(leaseFacts(lease), expiryTime(tx, tx.now)) : { kind: 'nothing' } }
   })
   const of = (kind: DueDecision['kind']): LeaseRow[] =>
     decided.flatMap((one) => (one.decision.kind === kind && one.lease ? [one.lease] : []))

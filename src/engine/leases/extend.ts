@@ -25,6 +25,7 @@ import { event, leaseTarget } from '../record.ts'
 import { withTiming } from '../backends/timing.ts'
 import { getLease, requireManage } from './find.ts'
 import { leaseNotFound, resolveLease } from './name.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 export const cannotExtend = ({ id }: LeaseRow, why: string): LeaseholdError =>
   new LeaseholdError('cannot_extend', `${id} was not extended: ${why}`)
@@ -55,7 +56,7 @@ const plan = async (tx: Tx, id: string, bySeconds: number): Promise<Plan | Lease
   const [instance] = await lockInstances(tx, lease ? [lease.instance_id] : [])
   if (!lease || !instance) return leaseNotFound(id)
   const maxTtlSeconds = (await findProject(tx, lease.project))?.max_ttl_seconds ?? null
-  const extension = decideExtend(leaseFacts(lease), bySeconds, maxTtlSeconds, tx.now)
+  const extension = decideExtend(leaseFacts(lease), bySeconds, maxTtlSeconds, expiryTime(tx, tx.now, lease.created_at))
   if (extension.kind === 'refused') return new LeaseholdError(extension.code, `${id} was not extended: ${extension.message}`)
   return { lease, instance, extension }
 }
@@ -76,7 +77,9 @@ const moveBackstop = async (
   })
   const identity = attempt && identityOf(attempt)
   if (!identity || !backend) return 'its box or backend is not on record'
-  const remaining = Math.ceil((hardEnd({ createdAt: lease.created_at, ...extension }) - now) / 1000)
+  const remaining = Math.ceil(
+    (hardEnd({ createdAt: lease.created_at, ...extension }) - expiryTime(context.store, now, lease.created_at)) / 1000,
+  )
   let why = 'the provider is rate-limiting, or the box is being changed'
   const moved = await rearm(
     context,

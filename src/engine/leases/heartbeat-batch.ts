@@ -13,6 +13,7 @@ import type { Tx } from '../../store/store.ts'
 import { mayManageLease, maySeeLease, notManageable, type Actor } from '../actor.ts'
 import { leaseFacts } from '../facts.ts'
 import { leaseNotFound } from './name.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 export interface HeartbeatInput {
   idleTimeoutSeconds?: number | null
@@ -45,6 +46,7 @@ const checkHeartbeat = (
   lease: LeaseRow | undefined,
   removing: boolean,
   now: number,
+  expiryNow = now,
 ): LeaseholdError | { idleSeconds: number; expiresAt: number } => {
   if (!lease || !maySeeLease(heartbeat.actor, lease)) return leaseNotFound(heartbeat.id)
   if (!mayManageLease(heartbeat.actor, lease)) return notManageable(heartbeat.actor, lease, 'renew')
@@ -53,7 +55,7 @@ const checkHeartbeat = (
       'provider_mismatch',
       `${lease.id} was not renewed: its provider is ${lease.provider}, not ${heartbeat.expectedProvider}. Correct or omit the provider`,
     )
-  const decision = decideHeartbeat(leaseFacts(lease), removing, now, heartbeat.idleTimeoutSeconds)
+  const decision = decideHeartbeat(leaseFacts(lease), removing, now, heartbeat.idleTimeoutSeconds, expiryNow)
   if (decision.kind !== 'refused') return decision
   const failure = lease.failure_error === null ? '' : ` (${lease.failure_error})`
   return new LeaseholdError(decision.code, `${lease.id}: ${decision.message}${failure}`)
@@ -145,7 +147,7 @@ export const applyHeartbeats = async (tx: Tx, heartbeats: readonly Heartbeat[]):
   const earlier = new Set<LeaseId>()
   const answers = heartbeats.map((heartbeat): HeartbeatResult => {
     const lease = leases.get(heartbeat.id)
-    const verdict = checkHeartbeat(heartbeat, lease, removing.has(heartbeat.id), now)
+    const verdict = checkHeartbeat(heartbeat, lease, removing.has(heartbeat.id), now, expiryTime(tx, now))
     if (verdict instanceof LeaseholdError || !lease) return verdict as LeaseholdError
     // Only the pipeline moves the due time later, but an earlier expiry must move it now.
     if (lease.due_at !== null && verdict.expiresAt < lease.due_at) earlier.add(heartbeat.id)

@@ -9,6 +9,7 @@ import { extendLease } from './extend.ts'
 import { accessTo, getLease } from './find.ts'
 import { createHeartbeat } from './heartbeat.ts'
 import { isRenewable, type LeasedBox, readStopped, restartAtCoordinator } from './stopped.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 /** The request's own timers, and whether it keeps the box. */
 export type Wanted = Renewal & { keep: boolean }
@@ -47,7 +48,7 @@ export const namedAtCoordinator = (context: EngineContext, actor: Actor): NamedB
     keepIsEndless: false,
     wakes: () => false,
     async life(box) {
-      if (!isRenewable(box, await context.store.now())) return 'over'
+      if (!isRenewable(box, expiryTime(context.store, await context.store.now()))) return 'over'
       if (box.lease.state === 'provisioning') return 'limited'
       const stopped = await readStopped(context, box)
       return (stopped ? stopped.why : await whyDead(box)) === null ? 'limited' : 'over'

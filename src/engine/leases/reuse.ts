@@ -32,6 +32,7 @@ import { leaseFacts } from '../facts.ts'
 import { driftOf } from './drift.ts'
 import { type Deletion, hasCode, type NamedBoxes } from './named-boxes.ts'
 import { canCopyFrom, isRenewable, type LeasedBox } from './stopped.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 export interface Reuse extends ReuseRequest {
   key: string
@@ -68,7 +69,7 @@ const namedLease = async (session: Session, { key, backend, scope, boxes }: Reus
     (isLive(lease.state) || lease.release_deletes === 0) && !['terminating', 'terminated'].includes(instance.state) && !wasReset
   const facts: NamedLease = {
     ...leaseFacts(lease),
-    life: exists && isRenewable(box, now) ? 'limited' : 'over',
+    life: exists && isRenewable(box, expiryTime(session, now)) ? 'limited' : 'over',
     drift: [],
     wakes: boxes.wakes(lease),
     backend: lease.backend,

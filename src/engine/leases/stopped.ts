@@ -23,6 +23,7 @@ import { withTiming } from '../backends/timing.ts'
 import { callProvider } from '../backends/call.ts'
 import { refreshAccess } from './access.ts'
 import { accessTo, boxOfHolder } from './find.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 export interface LeasedBox {
   lease: LeaseRow
@@ -94,7 +95,8 @@ export const isRenewable = ({ lease, instance }: LeasedBox, now: number): boolea
 export const restartAtCoordinator = async (context: EngineContext, box: LeasedBox): Promise<Wake> => {
   const { lease, instance } = box
   const isRetained = lease.release_deletes === 0
-  if (instance.state !== 'busy' || !(isRetained || isRenewable(box, await context.store.now()))) return notStarted
+  if (instance.state !== 'busy' || !(isRetained || isRenewable(box, expiryTime(context.store, await context.store.now()))))
+    return notStarted
   const stopped = await readStopped(context, box)
   if (stopped === null) return notStarted
   if (stopped.why !== null) return { outcome: 'dead', why: stopped.why }

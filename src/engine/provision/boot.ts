@@ -18,6 +18,7 @@ import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
 import { placementsOf, refusedText, rejectedPlacements, withRejection } from './placement.ts'
 import { showReason } from './reason.ts'
 import { recordRefusal } from './health.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 export const bootRead = (provider: Provider, found: FoundResource): BootRead => {
   const { readiness, readinessReason: why, readinessCode: code, readinessRetry: retry } = found
@@ -74,7 +75,8 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
     callProvider(provider, 'reading readiness', { signal: lock.signal, ifThrottled: 'defer', failed: noOutcome }, async (call) =>
       send(call),
     )
-  const ageMs = (await context.store.now()) - (attempt.called_at ?? attempt.opened_at)
+  const calledAt = attempt.called_at ?? attempt.opened_at
+  const ageMs = Math.max(0, expiryTime(context.store, await context.store.now(), calledAt) - calledAt)
   const { operation: handle } = attempt
   const operation = handle === null ? undefined : await ask((call) => provider.poll?.(identity, handle, config, call))
   const pending = operationAs(operation)

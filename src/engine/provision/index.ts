@@ -35,6 +35,7 @@ import { showReason } from './reason.ts'
 import { requestOf } from './request.ts'
 import { recordHealth, unreadAccount } from '../backends/health.ts'
 import { recordRefusal } from './health.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 const callCreate = async (
   context: EngineContext,
@@ -162,7 +163,8 @@ export const provisionPipeline = (
     if (begun === null || !work.attempt || !isLockValid(lock)) return
     const firstCall = work.attempt.called_at
     const calledAt = begun.attempt.called_at ?? now
-    const request = customise(requestOf(context, work, begun.attempt, begun.mac, calledAt), work, calledAt)
+    const lifetimeFrom = expiryTime(store, calledAt, work.lease?.created_at)
+    const request = customise(requestOf(context, work, begun.attempt, begun.mac, lifetimeFrom), work, calledAt)
     const outcome = await callCreate(context, provider, work, request, deadlineMs, lock)
     await store.write((tx) => {
       if (outcome.kind === 'created') return applyCreated(tx, lock, work, outcome)

@@ -13,6 +13,7 @@ import { leaseById, lockLeases, type LeaseRow } from '../../store/leases.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import type { Backstop } from '../backends/rearm.ts'
+import { expiryTime } from '../../store/expiry-time.ts'
 
 /** The longest lifetime of a box created now: the rest of its lease's TTL, or 24 h for an idle fleet box. */
 export const lifetimeMs = (lease: LeaseRow | null, now: number): number =>
@@ -75,7 +76,10 @@ const assemble = async (session: Session, instance: InstanceRow, lease: LeaseRow
     attempt: attempts.at(-1),
     config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown>,
     backend,
-    wanted: instance.host_zone === null ? wantedBy(lease, fleet, now) : { kind: 'wanted', replayable: true },
+    wanted:
+      instance.host_zone === null
+        ? wantedBy(lease, fleet, expiryTime(session, now, lease?.created_at))
+        : { kind: 'wanted', replayable: true },
   }
 }
 

@@ -16,6 +16,7 @@ import { checkLater } from './give-up.ts'
 import { reportKept } from './kept.ts'
 import { about, expireLive, ifLocked, lockAll, notifyLease, reportOnInstance, type Pass } from './pass.ts'
 import { reportReappeared } from './progress.ts'
+import { isExpiryPaused } from '../../store/expiry-time.ts'
 
 /** How soon an invisible resource is read again, in case it shows before its consistency window ends. */
 const invisibleRecheckMs = 15_000
@@ -74,7 +75,8 @@ export const wait = async (pass: Pass, step: WaitStep): Promise<void> => {
         // Checked again when the hold expires, so that no view names a hold that has ended.
         const hold = blockingHold(pass.target, pass.holds, pass.frozenScopes)
         const by = redact(step.why)
-        const row = await writes.markBlocked(tx, removal, { ...step, why: by }, (hold && (await holdById(tx, hold.id))?.until_at) ?? null)
+        const endsAt = hold && !isExpiryPaused(tx, tx.now) ? (await holdById(tx, hold.id))?.until_at : null
+        const row = await writes.markBlocked(tx, removal, { ...step, why: by }, endsAt ?? null)
         if (removal.held_by !== by) await appendEvents(tx, [event(tx, 'removal.held', { by }, about(pass, lease))])
         await reportKept(tx, pass, row, lease, step.signs ?? [])
       })

@@ -70,7 +70,8 @@ const recordMachine = async (tx: Tx, one: Classified, attempt: AttemptEvidence, 
   const id = attempt.id as AttemptId
   const power = powerHistoryOf(one)
   if (owner !== null && !attempt.isOrphaned && isVerifiedManaged(one.verdict)) {
-    const watchAt = owner.backstopAt === undefined ? {} : { watch_at: nextLookAt(owner.backstopAt, tx.now) }
+    // A hold may have moved the backstop far ahead, and its end must be noticed.
+    const watchAt = owner.backstopAt === undefined ? {} : { watch_at: Math.min(nextLookAt(owner.backstopAt, tx.now), tx.now + keptLookMs) }
     await updateAttempt(tx, id, { orphan: JSON.stringify(listedIdentity(owner)), ...watchAt })
     await recordCascades(tx, one, attempt, basis)
   }

@@ -212,11 +212,10 @@ const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]
   if (backstop === undefined) return []
   const { at, onlyStops, restoredAt = at, originalAt = at, postponedTo = at } = backstop
   const timer = { dueAt: Math.min(at, restoredAt), latest: Math.max(at, backstop.latestAt ?? at) + firesWithinMs, onlyStops }
-  // The coordinator moves no backstop while its database could be a copy.
-  const moves = backstop.moves && blocks.every(({ kind }) => kind !== 'stop')
-  const postponing = blocks.filter(postponesBackstop)
-  const postponedUntil = backstop.isPostponed ? Infinity : endOfBlocks(postponing)
-  const isPostponed = moves && postponedUntil > -Infinity
+  // While its database could be a copy, the coordinator postpones a backstop only for a hold or freeze.
+  const isStopped = blocks.some(({ kind }) => kind === 'stop')
+  const postponedUntil = backstop.isPostponed && !isStopped ? Infinity : endOfBlocks(blocks.filter(postponesBackstop))
+  const isPostponed = backstop.moves && postponedUntil > -Infinity
   const isTooLate = ends.some(({ latest }) => latest !== null && (isPostponed || latest <= timer.dueAt))
   if (!isPostponed) return [isTooLate ? { ...timer, condition: 'coordinator-down' } : { ...timer, condition: 'still-running' }]
   if (backstop.isUnidentified) return [{ dueAt: at, onlyStops, condition: 'still-running' }]

@@ -40,6 +40,11 @@ export const keptLookMs = 3_600_000
  */
 export const restoredDeadline = (original: number, now: number): number => (original > now + 2 * lookAheadMs ? original : now + keptLookMs)
 
+const yearMs = 365 * 86_400_000
+
+/** How long a held machine's backstop runs: until an hour after the hold's end, and at most a year. */
+export const heldLifetimeSeconds = (holdEnd: number, now: number): number => Math.ceil(Math.min(holdEnd + keptLookMs - now, yearMs) / 1000)
+
 /** A failed postponement is retried sooner as the deadline nears. */
 export const retryLookAt = (deadline: number, now: number): number =>
   now + (deadline > now ? Math.min(retryLookMs, Math.max(1000, Math.floor((deadline - now) / 32))) : retryLookMs)

@@ -43,10 +43,12 @@ export const decideHeartbeat = (
   removalOpen: boolean,
   now: number,
   idleTimeoutSeconds?: number | null,
+  /** Earlier than `now` while a clock jump pauses expiry. */
+  expiryNow = now,
 ): HeartbeatDecision => {
   if (removalOpen && isLive(lease.state)) return refused('cleanup_in_progress', `its box is being deleted; ${tooLateAdvice}`)
   if (!isLive(lease.state)) return refused('lease_ended', `its state is ${lease.state}; create a new lease`)
-  if (isExpired(lease.state === 'provisioning' ? hardEnd(lease) : lease.expiresAt, now))
+  if (isExpired(lease.state === 'provisioning' ? hardEnd(lease) : lease.expiresAt, expiryNow))
     return refused('lease_expired', `it has expired, and a heartbeat cannot renew it; ${tooLateAdvice}`)
   const override = typeof idleTimeoutSeconds === 'number' && Number.isFinite(idleTimeoutSeconds) && idleTimeoutSeconds > 0
   const idleSeconds = override ? Math.min(capSeconds, Math.max(1, Math.trunc(idleTimeoutSeconds))) : lease.idleSeconds

@@ -69,7 +69,7 @@ export const blockingHold = (
   frozenScopes: readonly (string | Stop)[],
 ): HoldFacts | undefined => (blockedBy(target, [], frozenScopes) === null ? holdAmong(holds, target) : undefined)
 
-/** Leaves out the stops, under which no backstop can move. */
+/** Leaves out the stops, which postpone no backstop. */
 export const isHeldOrFrozen = (target: RemovalTarget, holds: readonly HoldFacts[], frozenScopes: readonly (string | Stop)[]): boolean =>
   frozenScopes.includes('*') || frozenScopes.includes(target.scope) || holdAmong(holds, target) !== undefined
 

@@ -35,6 +35,7 @@ import type { SweepParts } from '../sweep/context.ts'
 import { createSweeper } from '../sweep/index.ts'
 import type { PruneSweepView } from '../sweep/view-types.ts'
 import { inheritedHistory } from './succession.ts'
+import { isExpiryPaused, jumpMs } from '../../store/expiry-time.ts'
 
 const leftoversMs = 60_000
 /** How often the overall status is written when only its timestamps changed. */
@@ -328,6 +329,14 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     }
   }
 
+  let tickedAt = 0
+  /** After the database's clock was set back. */
+  const restartTimers = (now: number): void => {
+    loadAt = checkAt = 0
+    for (const entry of entries.values()) entry.dueAt = Math.min(entry.dueAt, now)
+    sweeper.abortAll("the database's clock was set back")
+  }
+
   const tickOnce = async (): Promise<void> => {
     const holding = await leader.tick()
     if (worked && !holding) await abortAll('another process is now active for this controller id')
@@ -336,6 +345,8 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     swarms.tick(holding)
     if (!holding) return
     const now = await store.now()
+    if (now < tickedAt - jumpMs) restartTimers(now)
+    tickedAt = now
     await takePushes(now)
     if (now >= loadAt && loading === null) void beginLoad(now)
     await takeRequests()
@@ -351,7 +362,8 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       checkAt = now + leftoversMs
       checking = background('failed to check for leftover resources', checkLeftovers()).finally(() => (checking = null))
     }
-    if (keeper.view().triedAt !== null) for (const sweep of sweeper.tick(now)) void background('a Swarm sweep failed unexpectedly', sweep)
+    const maySweep = keeper.view().triedAt !== null && !isExpiryPaused(store, now)
+    if (maySweep) for (const sweep of sweeper.tick(now)) void background('a Swarm sweep failed unexpectedly', sweep)
     await show(now)
   }
 

@@ -95,11 +95,12 @@ eachStore('the doctor', (open) => {
         )
       )?.fsync ?? 'on') === 'on'
     expect(check).toMatchObject({ name: 'database', level: flushed ? 'ok' : 'error' })
+    const working = { read: store.read.bind(store), write: store.write.bind(store) }
     store.read = store.write = async () => {
       throw new Error('connection refused')
     }
     const down = await runDoctor(office.context, root, null)
-    for (const method of ['read', 'write']) Reflect.deleteProperty(store, method)
+    Object.assign(store, working)
     expect(down).toMatchObject([{ name: 'database', level: 'error', message: expect.stringContaining('connection refused') }])
   })
 

@@ -5,7 +5,7 @@
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { accessSync, chownSync, constants, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { accessSync, chownSync, constants, globSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
@@ -27,11 +27,15 @@ export interface Postgres {
   snapshot(): Promise<void>
   /** Promotes a standby under the same address, which starts a new timeline. It has all the data, or only that of the snapshot. */
   failover(from: 'latest' | 'snapshot'): Promise<void>
+  /** Sets the server's clock this far ahead of the real one. It needs the option `fakesClock`. */
+  setClockAhead(seconds: number): void
   stop(): Promise<void>
 }
 
 export interface PostgresOptions {
   durable?: boolean
+  /** Runs the server under libfaketime. */
+  fakesClock?: boolean
 }
 
 interface Owner {
@@ -70,6 +74,8 @@ export const postgresPrograms = (): string | null => {
   return folders.find((folder) => ['initdb', 'postgres'].every((program) => isExecutable(join(folder, program)))) ?? null
 }
 
+export const libfaketime = (): string | undefined => globSync('/usr/lib/*/faketime/libfaketime.so.1')[0]
+
 const idOf = (user: string, flag: '-u' | '-g'): number => Number(execFileSync('id', [flag, user], { encoding: 'utf8' }))
 
 /** Whom the server runs as; null: as ourselves. */
@@ -98,9 +104,9 @@ const settings = (folder: string, port: number, durable: boolean): string[] => {
 }
 
 /** On Linux the kernel shuts the server down when the process that started it is killed. */
-const spawnTied = (program: string, args: string[], folder: string, owner: Owner | null): ChildProcess => {
+const spawnTied = (program: string, args: string[], folder: string, owner: Owner | null, env: NodeJS.ProcessEnv): ChildProcess => {
   const tied = isExecutable('/usr/bin/setpriv') ? ['/usr/bin/setpriv', '--pdeathsig', 'INT', program] : [program]
-  return spawn(tied[0] as string, [...tied.slice(1), ...args], { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'], ...owner })
+  return spawn(tied[0] as string, [...tied.slice(1), ...args], { cwd: folder, env, stdio: ['ignore', 'pipe', 'pipe'], ...owner })
 }
 
 const ended = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null
@@ -136,7 +142,7 @@ const endServer = async (child: ChildProcess, signal: 'SIGINT' | 'SIGQUIT'): Pro
 const stopServer = (child: ChildProcess): Promise<void> => endServer(child, 'SIGINT')
 
 /** Throws with the server's own log when it can't be started. */
-export const startPostgres = async ({ durable = false }: PostgresOptions = {}): Promise<Postgres> => {
+export const startPostgres = async ({ durable = false, fakesClock = false }: PostgresOptions = {}): Promise<Postgres> => {
   const programs = postgresPrograms()
   if (programs === null) throw new Error('initdb and postgres are neither in PATH nor in /usr/lib/postgresql: install postgresql')
   const owner = ownerOf()
@@ -154,9 +160,17 @@ export const startPostgres = async ({ durable = false }: PostgresOptions = {}): 
     rmSync(passwordFile)
 
     const port = await freePort()
+    const clockFile = join(folder, 'clock')
+    const setClockAhead = (seconds: number): void => {
+      writeFileSync(`${clockFile}.new`, `+${seconds}`, { mode: 0o644 })
+      renameSync(`${clockFile}.new`, clockFile)
+    }
+    setClockAhead(0)
+    const faked = { LD_PRELOAD: libfaketime(), FAKETIME_TIMESTAMP_FILE: clockFile, FAKETIME_NO_CACHE: '1', DONT_FAKE_MONOTONIC: '1' }
+    const env = { ...process.env, ...(fakesClock && faked) }
     let log = ''
     const launch = (): ChildProcess => {
-      const started = spawnTied(join(programs, 'postgres'), ['-D', data, ...settings(folder, port, durable)], folder, owner)
+      const started = spawnTied(join(programs, 'postgres'), ['-D', data, ...settings(folder, port, durable)], folder, owner, env)
       for (const stream of [started.stdout, started.stderr])
         stream?.on('data', (chunk: Buffer) => (log = (log + chunk.toString()).slice(-8_000)))
       started.on('error', (error) => (log += error.message))
@@ -180,6 +194,7 @@ export const startPostgres = async ({ durable = false }: PostgresOptions = {}): 
       url: `${at}/leasehold`,
       version,
       restart,
+      setClockAhead,
       snapshot: () => restart('fast', 'cp -a data standby'),
       failover: async (from) => {
         await restart('fast', `${from === 'snapshot' ? 'rm -r data; mv standby data; ' : ''}touch data/standby.signal`)

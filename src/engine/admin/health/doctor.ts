@@ -27,6 +27,7 @@ import { visibleFreezes } from '../blocks/freezes.ts'
 import { visibleStops } from '../blocks/installation.ts'
 import { findingsForReview } from './review-queue.ts'
 import { failingBackends } from './failing-backends.ts'
+import { isExpiryPaused } from '../../../store/expiry-time.ts'
 
 const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
 const deadlineMs = 20_000
@@ -144,7 +145,13 @@ const notificationCheck = ({ target, state, message }: NotificationTroubleView):
 
 const checkClocks = async (session: Session, now: number, self: string): Promise<DoctorCheck> => {
   const name = 'clocks'
-  const skews = (await shownReplicas(session, self, now)).map((row) => ({
+  const replicas = await shownReplicas(session, self, now)
+  const isOtherPaused = replicas.some((row) => row.jumped_at !== null && row.alive_at > now - skewErrorMs)
+  if (isExpiryPaused(session, now) || (session.dialect === 'postgresql' && isOtherPaused)) {
+    const remedy = "correct the database's clock; if it is right, restart the coordinator"
+    return { name, level: 'error', message: "expiry is paused, because the database's clock jumped ahead", remedy }
+  }
+  const skews = replicas.map((row) => ({
     who: row.id === self ? 'this process' : `replica ${row.id} on ${row.host}`,
     ms: row.id === self ? Date.now() - now : row.skew_ms,
   }))
