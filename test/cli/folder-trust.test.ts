@@ -192,24 +192,24 @@ describe('no approval is needed for', () => {
     write(home, `url: ${own.url}`)
     expect([(await run('list', token, { folder: dirname(at(home)) })).status, own.seen.length]).toEqual([0, 1])
   })
+})
 
-  it('the url alone in a CI job, with one warning', async () => {
-    write(here, `url: ${named.url}\ndata: ./state`)
-    const { status, err } = await run('warmup', { ...token, CI: 'true' })
-    expect([status, sent(named)[0], existsSync(at('repository/state'))]).toEqual([0, 'Bearer canary-token', false])
-    expect(err.match(/warning: sending LEASEHOLD_TOKEN to .* ignoring its data;/g)).toHaveLength(1)
+describe('in a CI job', () => {
+  it("the file's url never receives the token without approval", async () => {
+    write(here, `url: ${named.url}`)
+    const { status, err } = await run('list', { ...token, CI: 'true' })
+    expect([status, named.seen]).toEqual([2, []])
+    expect(err).toMatch(/sets these keys: url .*--config leasehold.yml/s)
   })
 
   it.each([
-    ['CI is false', () => ({ CI: 'false' })],
-    ['no token is set', () => ({ LEASEHOLD_TOKEN: undefined })],
-    ['the user has a coordinator', () => write(home, `url: ${own.url}`)],
-    ['the user chose direct mode', () => write(home, 'url: none')],
-    ['the url is none', () => write(here, 'url: none')],
-    ['there is a terminal', () => {}, answering('n')],
-  ])('that url, unless %s', async (_name, prepare, more = {}) => {
+    ['LEASEHOLD_URL', () => ['list', { LEASEHOLD_URL: named.url }]],
+    ['--url', () => [`list --url ${named.url}`]],
+    ['--config', () => ['list --config leasehold.yml']],
+  ])('%s sends it there', async (_name, command) => {
     write(here, `url: ${named.url}`)
-    expect([(await run('list', { ...token, CI: 'true', ...prepare() }, more)).status, named.seen]).toEqual([2, []])
+    const [line, more] = command()
+    expect([(await run(line, { ...token, CI: 'true', ...more })).status, sent(named)]).toEqual([0, ['Bearer canary-token']])
   })
 })
 

@@ -78,12 +78,6 @@ const chosenKeys = (wanted: Settings, own: Settings, folder: string): SettingNam
   ]
 }
 
-const isBareCiJob = (own: Settings, { environment, ask }: Surroundings): boolean => {
-  return (
-    isCi(environment) && ask === undefined && own.token.from === 'environment' && own.url.value === null && findCoordinator(own) === null
-  )
-}
-
 const describe = (name: SettingName, settings: Settings): string => {
   if (definitions[name].mapping) return name
   const foreign = name === 'data' ? dataOrigin(settings.data.value).foreign.map((one) => one.split(' ')[0]) : []
@@ -128,16 +122,9 @@ const chooseSettings = async (caller: Prompter, { config, direct, ...flags }: Se
   const own = await readOwn()
   // Direct mode contacts no coordinator, so the file's url has no effect.
   const asked = direct ? withKeys(wanted, own, ['url']) : wanted
-  const use = folderFileUse({ wanted: asked, own, chosen: chosenKeys(wanted, own, io.folder), isBareCiJob: isBareCiJob(own, io) })
+  const use = folderFileUse({ wanted: asked, own, chosen: chosenKeys(wanted, own, io.folder) })
   if (use.kind === 'use') return withKeys(own, wanted, use.keys)
   if (unapproved === 'ignore') return own
-  if (use.kind === 'url-only') {
-    const ignored = use.ignored.length === 0 ? '' : `, and ignoring its ${use.ignored.join(', ')}`
-    caller.warnOnce(
-      `sending LEASEHOLD_TOKEN to ${wanted.url.value}, which ${path} selects${ignored}; to silence this warning, set LEASEHOLD_URL or pass ${trustFlag}`,
-    )
-    return withKeys(own, wanted, ['url'])
-  }
   const { settings, keys } = approvable(file, io)
   const request = `${path} sets these keys: ${keys.map((name) => describe(name, settings)).join(', ')}`
   const { ask: _, ...withoutTerminal } = io

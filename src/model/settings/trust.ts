@@ -80,21 +80,17 @@ export interface FolderFileFacts {
   own: Settings
   /** Keys whose value the user has already chosen elsewhere, as by signing in to that URL. */
   chosen: readonly SettingName[]
-  /** A CI job with a token, no terminal and no coordinator of its own. */
-  isBareCiJob: boolean
 }
 
 export type FolderFileUse =
   /** These keys are laid over the user's own settings. */
-  { kind: 'use'; keys: SettingName[] } | { kind: 'url-only'; ignored: SettingName[] } | { kind: 'ask'; keys: SettingName[] }
+  { kind: 'use'; keys: SettingName[] } | { kind: 'ask'; keys: SettingName[] }
 
 /** For a file that has no approval. */
-export const folderFileUse = ({ wanted, own, chosen, isBareCiJob }: FolderFileFacts): FolderFileUse => {
+export const folderFileUse = ({ wanted, own, chosen }: FolderFileFacts): FolderFileUse => {
   const changed = keysFromFile(wanted).filter((name) => wanted[name].value !== own[name].value)
   const usable = changed.filter((name) => (trustOf(wanted, name) === 'harmless' ? own[name].from === undefined : chosen.includes(name)))
   const open = changed.filter((name) => trustOf(wanted, name) === 'approval' && !usable.includes(name))
   if (open.length === 0) return { kind: 'use', keys: usable }
-  if (isBareCiJob && open.includes('url') && wanted.url.value !== 'none')
-    return { kind: 'url-only', ignored: changed.filter((name) => name !== 'url') }
   return { kind: 'ask', keys: open }
 }
