@@ -6,7 +6,7 @@ import type { Session } from './github/session.ts'
 const retryMs = 20_000
 
 /** @returns a function to call at the start of the session and after each read of its queue, with the message if there is one */
-export const createAcquirer = (session: Session, warn: (text: string) => void) => {
+export const createAcquirer = (session: Session, takesJobs: () => boolean, warn: (text: string) => void) => {
   let refused: number[] = []
   /** GitHub's last count had available jobs that this session has not acquired. */
   let hasMore = false
@@ -24,6 +24,11 @@ export const createAcquirer = (session: Session, warn: (text: string) => void) =
   }
 
   return async (message: { statistics: Statistics; jobs: JobMessage[] } | null): Promise<void> => {
+    if (!takesJobs()) {
+      // The jobs that are offered meanwhile are looked up later.
+      hasMore = true
+      return
+    }
     if (message !== null) {
       const offered = message.jobs.filter(({ messageType }) => messageType === 'JobAvailable').map((job) => job.runnerRequestId)
       refused = refused.filter((id) => !message.jobs.some((job) => job.runnerRequestId === id))

@@ -54,16 +54,19 @@ export const checkTimeout = (set: RunnerSet): Result => {
   return { name: 'jobTimeout', level: 'warning', message }
 }
 
-export const publicWarnings = async (github: GitHub, set: RunnerSet): Promise<Result[]> => {
-  const warning = (message: string): Result[] => [{ name: 'public', level: 'warning', message }]
+/** @returns an error if the set must take no jobs, a warning if GitHub did not say, and otherwise nothing */
+export const checkPublic = async (github: GitHub, set: RunnerSet): Promise<Result[]> => {
   const [cause, remedy] = set.github.path.startsWith('repos/')
     ? [`${set.github.url} is public`, 'Make it private']
     : [`runner group "${set.group}" admits public repositories`, "Turn that off in the group's settings"]
   try {
     if (set.allowPublic || !(await github.admitsPublic())) return []
-    return warning(`${cause}, so a pull request from any fork can run code on your machines. ${remedy}, or set allowPublic: true`)
+    const message = `${cause}, so the set takes no jobs: a pull request from any fork could run code on your machines. ${remedy}, or set allowPublic: true`
+    return [{ name: 'public', level: 'error', message }]
   } catch (error) {
-    return warning(`could not check whether public repositories can use the set: ${errorText(error)}`)
+    return [
+      { name: 'public', level: 'warning', message: `could not check whether public repositories can use the set: ${errorText(error)}` },
+    ]
   }
 }
 
@@ -84,7 +87,7 @@ export const checkSet = async (client: Client, github: GitHub, set: RunnerSet): 
     }),
     attempt('github', async () => {
       const { groupId, found } = await github.findSet()
-      problems.push(...(await downloadProblems(github, set)), ...(await publicWarnings(github, set)))
+      problems.push(...(await downloadProblems(github, set)), ...(await checkPublic(github, set)))
       const move = found?.runnerGroupId === groupId ? '' : `, and will be moved to group "${set.group}"`
       return `may manage the runners of ${set.github.url}; the scale set ${found ? `exists (id ${found.id})${move}` : 'will be created at the start'}`
     }),

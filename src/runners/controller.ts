@@ -9,7 +9,7 @@ import { errorText } from '../lib/redact.ts'
 import type { RunnerSet } from '../model/settings/runners.ts'
 import type { Logger } from '../telemetry/log.ts'
 import { createRunnerMetrics } from '../telemetry/runner-metrics.ts'
-import { checkBoot, checkCoordinator, checkSet, checkTimeout, isPassing, publicWarnings, type RunnerCheck } from './check.ts'
+import { checkBoot, checkCoordinator, checkSet, checkTimeout, isPassing, type RunnerCheck } from './check.ts'
 import { deleteScaleSet, type SetDeletion } from './delete-set.ts'
 import { RunnersError } from './errors.ts'
 import { networkTransport } from './github/http.ts'
@@ -120,8 +120,8 @@ export const runRunners = async (options: ControllerOptions): Promise<void> => {
     const meter = metrics.meter(set.project, set.name)
     const github = openGitHub(options, set, stop)
     const machines = await awaitMachines(set, github, log)
-    const results = [checkTimeout(set), ...(await publicWarnings(github, set))]
-    for (const { level, message } of results) if (level === 'warning') log.warn(message)
+    const timeout = checkTimeout(set)
+    if (timeout.level === 'warning') log.warn(timeout.message)
     await listen({ set, github, machines, log, meter }, stop)
   }
   const serving = options.sets.map(serve)

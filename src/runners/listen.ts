@@ -4,6 +4,7 @@ import { errorText } from '../lib/redact.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { jobLabels } from '../model/runners/jobs.ts'
 import { createAcquirer } from './acquire.ts'
+import { createAdmission } from './admission.ts'
 import { GitHubError, isRefusal } from './github/http.ts'
 import type { Session } from './github/session.ts'
 import { pause } from './pause.ts'
@@ -14,7 +15,8 @@ const retryMs = (failures: number): number => Math.min(30_000, 500 * 2 ** failur
 /** Runs until `stop`. Started runners and the scale set outlive it. */
 export const listen = async (parts: PoolParts, stop: AbortSignal): Promise<void> => {
   const { github, machines, log, meter } = parts
-  const pool = createPool(parts)
+  const admission = createAdmission(parts)
+  const pool = createPool(parts, admission.takesJobs)
   let failures = 0
 
   const warn = (text: string): void => log.warn(text)
@@ -44,7 +46,7 @@ export const listen = async (parts: PoolParts, stop: AbortSignal): Promise<void>
       tenure.healthy = true
       pool.reconcile()
       log.info({ scaleSet: session.setId }, 'listening for jobs')
-      const acquire = createAcquirer(session, warn)
+      const acquire = createAcquirer(session, admission.takesJobs, warn)
       await acquire({ statistics: session.statistics, jobs: [] }).catch((error: unknown) => warn(`${errorText(error)}; retrying`))
       for (;;) {
         meter.connected(tenure.healthy)
@@ -70,7 +72,12 @@ export const listen = async (parts: PoolParts, stop: AbortSignal): Promise<void>
     }
   }
 
-  const timer = setInterval(() => pool.reconcile(), 1000)
+  await admission.refresh()
+  // Later checks run beside the queue, because one that waits for a rate limit would let the session expire.
+  const timer = setInterval(() => {
+    void admission.refresh()
+    pool.reconcile()
+  }, 1000)
   while (!stop.aborted) {
     try {
       // Every new session ensures the scale set, so one that was deleted at GitHub is recreated.

@@ -77,7 +77,8 @@ const deletionMs = 120_000
 /** A job that ends without a runner after this long was probably withdrawn by GitHub. */
 const longWaitMs = 240_000
 
-export const createPool = ({ set, github, machines, log, meter }: PoolParts): Pool => {
+/** @param takesJobs false: no runner starts, idle ones are removed, and running jobs finish */
+export const createPool = ({ set, github, machines, log, meter }: PoolParts, takesJobs: () => boolean): Pool => {
   const runners = new Map<string, Runner>()
   /** When each waiting job was assigned. */
   const announced = new Map<string, number>()
@@ -90,6 +91,7 @@ export const createPool = ({ set, github, machines, log, meter }: PoolParts): Po
   let backoff = noBackoff
   let ceiling: Ceiling | null = null
 
+  const max = (): number => (takesJobs() ? set.max : 0)
   const boxes = (): number => deleting.size + [...runners.values()].filter(({ process }) => process !== 'gone').length
   const add = (id: string, endsAt: number, facts: Partial<Runner> = {}): Runner => {
     const now = Date.now()
@@ -251,7 +253,7 @@ export const createPool = ({ set, github, machines, log, meter }: PoolParts): Po
     meter.runners([...runners.values()].map(({ phase }) => phase))
     if (!tenure?.healthy || tenure.end.signal.aborted) return
     waitingSince = counts.assigned > counts.running || announced.size > 0 ? (waitingSince ?? now) : null
-    const limits = { min: set.min, max: set.max, room: mostBoxes(ceiling, now) - boxes() }
+    const limits = { min: set.min, max: max(), room: mostBoxes(ceiling, now) - boxes() }
     const plan = planScale([...runners.values()], { ...counts, ...limits, announced: announced.size > 0, waitingSince }, backoff, now)
     for (const runner of runners.values()) runner.surplusSince = plan.surplus.includes(runner) ? (runner.surplusSince ?? now) : null
     for (const runner of plan.cancel) {
@@ -283,7 +285,7 @@ export const createPool = ({ set, github, machines, log, meter }: PoolParts): Po
   return {
     reconcile,
     // GitHub withdraws assigned jobs that wait too long, so jobs beyond the cloud's quota stay in its queue.
-    capacity: () => Math.min(set.max, Math.max(1, mostBoxes(ceiling, Date.now()))),
+    capacity: () => Math.min(max(), Math.max(1, mostBoxes(ceiling, Date.now()))),
     settle,
     async adopt(next) {
       // Another controller may have changed the leases since the last session.

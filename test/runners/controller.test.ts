@@ -506,3 +506,50 @@ describe('min', () => {
     expect([job.result, await metric('failures_total')]).toEqual(['succeeded', 1])
   })
 })
+
+describe('a set that public repositories can use', () => {
+  const beginPublic = async (settings) => {
+    world = runnerWorld(settings)
+    github = Object.assign(world.github, { isPublic: true })
+    controller = world.start()
+    await pass(1)
+  }
+
+  it('takes no job and leases no box, until that is turned off', async () => {
+    await beginPublic({ min: 1 })
+    const job = github.queue({ ms: 1000 })
+    await pass(900)
+    expect([job.runs, states(), count(/acquirejobs/)]).toEqual([0, [], 0])
+    expect(logged().match(/takes no jobs.*allowPublic: true/g)).toHaveLength(1)
+    github.isPublic = false
+    await pass(500)
+    expect(job.result).toBe('succeeded')
+  })
+
+  it('takes jobs, with a warning, if GitHub does not say', async () => {
+    world = runnerWorld()
+    github = Object.assign(world.github, { isPublic: undefined })
+    controller = world.start()
+    const job = github.queue({ ms: 1000 })
+    await pass(100)
+    expect([job.result, logged()]).toEqual(['succeeded', expect.stringContaining('could not check')])
+  })
+
+  it('takes jobs with allowPublic', async () => {
+    await beginPublic({ allowPublic: true })
+    const job = github.queue({ ms: 1000 })
+    await pass(100)
+    expect(job.result).toBe('succeeded')
+  })
+
+  it('finishes a running job, and releases its box and the idle ones', async () => {
+    await begin({ min: 1 })
+    const running = github.queue({ ms: 900_000 })
+    await pass(100)
+    github.isPublic = true
+    await pass(400)
+    const later = github.queue({ ms: 1000 })
+    await pass(900)
+    expect([running.result, later.runs, states()]).toEqual(['succeeded', 0, ['released', 'released']])
+  })
+})

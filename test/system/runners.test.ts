@@ -204,10 +204,10 @@ it('shows the effective jobTimeout, and the declared sets after a mistyped name'
   })
 })
 
-it('warns of public repositories unless the set allows them, and fails the check without a download', async () => {
+it('fails the check for public repositories unless the set allows them, and fails the check without a download', async () => {
   expect(Object.keys(await checks([]))).toEqual(['status', 'coordinator', 'github', 'jobTimeout'])
   github.isPublic = true
-  expect(await checks([])).toMatchObject({ status: 0, public: expect.stringMatching(/^warning: runner group "default" admits public/) })
+  expect(await checks([])).toMatchObject({ status: 1, public: expect.stringMatching(/^error: runner group "default" admits public/) })
   expect((await checks([], { github: `${github.origin}/acme/web` })).public).toContain('acme/web is public')
   expect(await checks([], { allowPublic: true })).not.toHaveProperty('public')
   github.intercept = (line, proceed) => (line.endsWith('runner-groups') ? { status: 403, text: '' } : proceed())
@@ -285,14 +285,13 @@ it("downloads the runner through the proxy in the set's env, which the job gets 
 })
 
 it('serves one set while the credential of another is refused', { timeout: 90_000 }, async () => {
-  github.isPublic = true
   const { leasehold } = JSON.parse(environment().LEASEHOLD_RUNNERS)
   const sets = JSON.stringify({ revoked: { ...leasehold, tokenEnv: 'REVOKED' }, leasehold })
   const controller = startRunners(home, { ...environment(), REVOKED: 'dummy-revoked', LEASEHOLD_RUNNERS: sets })
   controllers.push(controller)
   const job = github.queue()
   await until(() => job.result, 'the job has ended')
-  for (const line of [/"revoked".*the set is not served: .*401: Bad credentials/, /jobTimeout is not set/, /admits public repositories/])
+  for (const line of [/"revoked".*the set is not served: .*401: Bad credentials/, /jobTimeout is not set/])
     expect(controller.log()).toMatch(line)
 })
 
