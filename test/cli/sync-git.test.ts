@@ -115,3 +115,20 @@ it.runIf(existsSync('/dev/shm'))('keeps its packs on another file system than th
   onTestFinished(() => rmSync(cache, { recursive: true }))
   expect((await send('remote', undefined, cache)).warnings).toEqual([])
 })
+
+it("leaves out the content of excluded files in HEAD and the index, also after it was packed, and git's commands still work", async () => {
+  sh('', 'git clone -q remote secret; cd secret; git checkout -qb topic; mkdir keys')
+  sh('secret', "for name in prod.key keys/old '#notes'; do echo planted $name > $name; done; commit a committed")
+  sh('secret', 'echo planted edit >> prod.key; echo planted new > new.key; git add .; git rm -q --cached keys/old; echo edit >> src/a')
+  const everything = 'git cat-file --batch-all-objects --batch; grep -ra planted . || true'
+  await send('secret')
+  expect(sh('box', 'git cat-file --batch-all-objects --batch')).toContain('planted prod.key')
+
+  await send('secret', undefined, undefined, ['*.key', 'keys/', '#notes'])
+  expect(sh('box', everything)).not.toContain('planted')
+  expect(sh('box', 'git status --porcelain')).toBe(' M src/a\n')
+  expect(sh('box', 'git diff HEAD')).toContain('+edit')
+  expect(sh('box', 'git stash -q; git status --porcelain; git stash pop -q; git commit -qam box; git ls-tree --name-only HEAD')).toBe(
+    '#notes\nkeys\nprod.key\nsrc\n',
+  )
+})

@@ -1,11 +1,13 @@
 /**
- * `--sync-git`: builds a partial clone for the box, with the commits, trees and tags that lead to HEAD, the files of HEAD and the index,
- * and the default branch with its files, except excluded ones. Nothing is copied from the real `.git`, so no URL, credential, hook,
+ * `--sync-git`: builds a partial clone for the box, with the commits, trees and tags that lead to HEAD, and the files of HEAD, the index and
+ * the default branch, except excluded ones. Nothing is copied from the real `.git`, so no URL, credential, hook,
  * setting, stash, other branch or other file content can leave this machine.
  */
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { sha256 } from '../../lib/sha256.ts'
 import type { Environment } from '../context.ts'
+import { excludedBy } from '../tree/ignore.ts'
 import { historyFiles, readDefaultBranch, readLocalDefault } from './git-history.ts'
 import { fields, type GitFile, packFiles, packNewObjects, readIfExists } from './git-packs.ts'
 import { type Git, gitIn } from './git.ts'
@@ -40,13 +42,48 @@ const readHistory = async (git: Git, head: string): Promise<{ objects: string[];
   return { objects: fields(commits + top + tags.replaceAll(/ .*/g, ''), '\n'), tags, files: fields(files) }
 }
 
+/** A line of `git ls-tree` or `git ls-files --stage`. */
+interface Entry {
+  line: string
+  mode: string
+  id: string
+  path: string
+}
+
+const parseEntry = (line: string): Entry => {
+  const [, mode = '', id = '', path = ''] = /^(\d+) (?:\w{4,6} )?(\w+)[^\t]*\t(.*)$/s.exec(line) ?? []
+  return { line, mode, id, path }
+}
+
+const isTree = ({ mode }: Entry): boolean => mode === '040000'
+
+/** @returns the objects to send, the entries of the box's index, and the paths whose content stays here */
+const chooseContent = async (
+  tree: WorkTree,
+  inHead: Entry[],
+  staged: Entry[],
+): Promise<{ ids: string[]; index: Entry[]; withheld: Set<string> }> => {
+  const entries = [...inHead, ...staged]
+  const unsent = entries.filter((entry) => !isTree(entry) && !tree.files.has(entry.path)).map(({ path }) => path)
+  const excluded = new Set(await excludedBy(tree.excludes, tree.environment, [...new Set(unsent)]))
+  const withheld = new Set([...tree.absent.sparse, ...excluded])
+  // A submodule's commit is in another repository, and a partial clone would have to fetch what is not checked out.
+  const sent = entries.filter((entry) => isTree(entry) || (entry.mode !== '160000' && !withheld.has(entry.path)))
+  // Git could not show a staged change without its content, so an excluded file stays as it is in HEAD.
+  const unchanged = inHead.filter((entry) => !isTree(entry) && excluded.has(entry.path))
+  const index = [...unchanged, ...staged.filter(({ path }) => !excluded.has(path))]
+  return { ids: sent.map(({ id }) => id), index, withheld }
+}
+
 /**
  * Adds the files of that `.git` to the tree.
- * @param folder keeps them between syncs
+ * @param cache keeps them between syncs
  * @param limitBytes the history is added as far as the tree stays within this; 0 skips it
  * @returns warnings
  */
-export const addGitFolder = async (tree: WorkTree, folder: string, environment: Environment, limitBytes: number): Promise<string[]> => {
+export const addGitFolder = async (tree: WorkTree, cache: string, environment: Environment, limitBytes: number): Promise<string[]> => {
+  // Each set of exclusions has its own packs, so that a file which is excluded later is not sent from an earlier pack.
+  const folder = tree.excludes.length === 0 ? cache : join(cache, `excluding-${sha256(tree.excludes.join('\n'))}`)
   const env = { ...environment, GIT_NO_REPLACE_OBJECTS: '1' }
   const git = gitIn(tree.root, env)
   // These two fail without a commit, and on a detached HEAD.
@@ -61,12 +98,7 @@ export const addGitFolder = async (tree: WorkTree, folder: string, environment: 
   const [objectFormat = '', shallowFile = '', objectFolder = ''] = about.split('\n')
   const shallow = readIfExists(resolve(tree.root, shallowFile))
   const { objects, tags, files } = await readHistory(git, head)
-  const sparse = new Set(tree.absent.sparse)
-  for (const entry of [...files, ...fields(staged)]) {
-    const [, mode, id = '', path = ''] = /^(\d+) (?:\w{4,6} )?(\w+)[^\t]*\t(.*)$/s.exec(entry) ?? []
-    // A submodule's commit is in another repository, and a partial clone would have to fetch what is not checked out.
-    if (mode !== '160000' && !sparse.has(path)) objects.push(id)
-  }
+  const content = await chooseContent(tree, files.map(parseEntry), fields(staged).map(parseEntry))
 
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   const temporary = mkdtempSync(join(folder, 'new-'))
@@ -76,22 +108,23 @@ export const addGitFolder = async (tree: WorkTree, folder: string, environment: 
   const add = ({ path, source }: GitFile): void =>
     void tree.files.set(`.git/${path}`, { ...localFile(lstatSync(source), Date.now()), source })
   /** @param name where it is kept. A ref's own path could be the folder of a later ref. */
-  const store = (path: string, content: string | Buffer, name = path): GitFile => {
+  const store = (path: string, bytes: string | Buffer, name = path): GitFile => {
     const source = join(folder, 'files', name)
-    if (existsSync(source) && readFileSync(source).equals(Buffer.from(content))) return { path, source }
+    if (existsSync(source) && readFileSync(source).equals(Buffer.from(bytes))) return { path, source }
     mkdirSync(dirname(source), { recursive: true })
-    writeFileSync(join(temporary, 'file'), content)
+    writeFileSync(join(temporary, 'file'), bytes)
     renameSync(join(temporary, 'file'), source)
     return { path, source }
   }
-  const write = (path: string, content: string | Buffer): void => add(store(path, content))
+  const write = (path: string, bytes: string | Buffer): void => add(store(path, bytes))
   try {
-    await packNewObjects(packingGit, objects, folder)
+    await packNewObjects(packingGit, [...objects, ...content.ids], folder)
     packFiles(folder).forEach(add)
     const index = join(temporary, 'index')
     const indexGit = gitIn(tree.root, { ...env, GIT_INDEX_FILE: index })
-    await indexGit([...plainIndex, 'update-index', '-z', '--index-info'], staged)
-    const skipped = fields(staged).flatMap((entry) => [entry.slice(entry.indexOf('\t') + 1)].filter((path) => sparse.has(path)))
+    await indexGit([...plainIndex, 'update-index', '-z', '--index-info'], content.index.map(({ line }) => `${line}\0`).join(''))
+    const indexed = content.withheld.size === 0 ? [] : fields(await indexGit([...plainIndex, 'ls-files', '-z', '--stage'])).map(parseEntry)
+    const skipped = indexed.map(({ path }) => path).filter((path) => content.withheld.has(path))
     if (skipped.length > 0) await indexGit([...plainIndex, 'update-index', '-z', '--skip-worktree', '--stdin'], `${skipped.join('\0')}\0`)
     if (existsSync(index)) write('index', readFileSync(index))
     write('HEAD', branch === '' ? `${head}\n` : `ref: ${branch}\n`)

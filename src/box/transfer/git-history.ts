@@ -126,7 +126,7 @@ export const historyFiles = async (
   refs: GitFile[],
   roomBytes: number,
 ): Promise<{ files: GitFile[]; warnings: string[] }> => {
-  const { git, folder, tips, tree } = history
+  const { git, folder, tips } = history
   const [recent, older] = [join(folder, 'recent'), join(folder, 'older')]
   await packPart(history, recent, [folder], () => listRecent(history))
   const first = [...packFiles(recent), ...refs]
@@ -137,8 +137,7 @@ export const historyFiles = async (
   const second = [...first, ...packFiles(bases)]
   const olderTrees = `the trees before the last ${recentCommits} commits`
   if (sizeOf(second) > roomBytes) return { files: first, warnings: [leftOut(`the default branch's files and ${olderTrees}`)] }
-  // Each set of exclusions has its own packs, so that a file which is excluded later is not sent from an earlier pack.
-  const rest = join(folder, `rest-${sha256(tree.excludes.join('\n'))}`)
+  const rest = join(folder, 'rest')
   const hasRest = await packPart(history, rest, [folder, recent, bases], () => listBaseFiles(history, unexcludedPaths))
   const withRest = [...second, ...packFiles(rest)]
   const restFits = sizeOf(withRest) <= roomBytes

@@ -73,7 +73,7 @@ const ignoredBy = async (files: ReadonlyMap<string, string>, environment: Enviro
 
 /** Those of the paths that the patterns of `--exclude` match. */
 export const excludedBy = (excludes: readonly string[], environment: Environment, paths: readonly string[]): Promise<string[]> =>
-  ignoredBy(new Map(excludes.length === 0 ? [] : [['.gitignore', excludes.join('\n')]]), environment, paths)
+  ignoredBy(new Map(excludes.length === 0 ? [] : [['.gitignore', excludes.join('\n').replaceAll(/^#/gm, '\\#')]]), environment, paths)
 
 /** Like `ignoredBy`, but as in git, an ignore file does not apply inside a nested repository or submodule of the checkout. */
 export const ignoredInBox = async (
