@@ -77,7 +77,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   leaseCheckSeconds: { flag: null, text: 'How often the machines of active leases are checked, in every sweep mode.' },
   autoCleanup: {
     flag: null,
-    text: "In direct mode, how long a stopped Docker or `process` box [waits](../reference/direct.md#waiting-rules) for its deletion, or `off`. Default: a week for a work tree's box, else an hour. A duration replaces both.",
+    text: "In direct mode, how long a stopped Docker or `process` box [waits](../reference/direct.md#waiting-rules) for its deletion, or `off`. Default: a week for a work tree's box, else an hour. A duration replaces both. `off` also stops the [watcher](../reference/direct.md#the-watcher) of cloud machines.",
   },
   synchronousFailover: {
     flag: null,

@@ -6,8 +6,9 @@ import { messageOf } from '../client/errors.ts'
 import type { CleanupInput } from '../engine/direct/cleanup.ts'
 import { counted } from '../lib/counted.ts'
 import type { Settings } from '../model/settings/config.ts'
-import { type CleanupReport, type CleanupRow, waitText } from '../model/direct/cleanup.ts'
-import { isNoteworthy } from '../model/direct/scheduled.ts'
+import { type CleanupReport, type CleanupRow, isNoteworthy, waitText } from '../model/direct/cleanup.ts'
+import { errorOfPass } from '../model/direct/watcher.ts'
+import { recordPass, timerPassFile } from '../store/passes.ts'
 import { keepsFiles } from '../model/lease/stopped.ts'
 import { backupsIn, deleteExpiredBackups, expiredBackups } from '../store/rescued.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
@@ -24,19 +25,21 @@ export const define = (command: Command, cli: Cli): void => {
     .description(
       'Delete direct boxes that have expired according to their labels, and finish interrupted creates and removals. ' +
         'In a terminal, it asks before it deletes boxes that still wait, such as the stopped box of a work tree. ' +
+        "Without a terminal, it spares a work tree's box, and one that waits for results or after a hold. " +
         'A box without a matching claim on this machine is only reported, unless --adopt-expired is given. If a coordinator is configured, pass --direct.',
     )
     .option('--provider <provider>', 'only this provider (default: all providers used from this machine)')
     .addOption(
       new Option(
         '--overdue',
-        'for a schedule: never ask, print nothing if there is nothing to do, leave boxes that still wait, and give a cloud machine with uncollected results a day',
+        'for a schedule: never ask, print nothing if there is nothing to do, and leave every box that still waits',
       ).conflicts(['forgetReset', 'due']),
     )
     .option('--adopt-expired', 'also adopt and delete expired boxes that other machines created; on a fresh machine, add --provider')
     .option('--forget-reset', 'forget the boxes of a Docker Engine that was reset or replaced, without verifying their deletion')
     .addOption(new Option('--due <ids>', 'the background process of automatic cleanup').conflicts('dryRun').hideHelp())
-    .option('-y, --yes', 'do not ask before deleting boxes that still wait; without a terminal it never asks')
+    .addOption(new Option('--watch <backend,boot>', "one pass of a backend's watcher").conflicts('dryRun').hideHelp())
+    .option('-y, --yes', 'also delete the boxes that still wait, without asking')
     .option('--dry-run', 'print the decisions without changing anything')
     .option(
       '--wait-timeout <duration>',
@@ -58,15 +61,17 @@ export const define = (command: Command, cli: Cli): void => {
   )
   act(command, async (flags) => {
     const isScheduled = flags['overdue'] === true
-    const settings = await cli.settings({
-      ...flags,
-      ...(flags['due'] ? { unapproved: 'skip' } : {}),
-      ...(isScheduled ? { unapproved: 'refuse' } : {}),
-    })
+    const isUnattended = isScheduled || flags['due'] !== undefined || flags['watch'] !== undefined
+    const settings = await cli.settings({ ...flags, ...(isUnattended && { unapproved: 'skip' }) })
     if (!flags['direct']) refuseCoordinator(settings)
     const isNewFolder = !existsSync(join(settings.data.value, 'direct', 'leasehold.db'))
     if (isScheduled) checkSchedule(flags, settings, isNewFolder)
-    const { direct } = await cli.direct(settings)
+    if (isNewFolder && flags['watch'] !== undefined) return
+    const { direct } = await cli.direct(settings, isUnattended ? 'unattended' : 'cleanup')
+    if (typeof flags['watch'] === 'string') {
+      const [backend = '', bootedAt] = flags['watch'].split(',')
+      return direct.watch(backend, Number(bootedAt))
+    }
     if (typeof flags['due'] === 'string') {
       const rows = await direct.cleanDue(flags['due'].split(','), autoCleanupMs({ settings }) ?? Infinity)
       // This comes last, because the reader may have exited, and a broken pipe ends this process.
@@ -77,12 +82,12 @@ export const define = (command: Command, cli: Cli): void => {
     const graceMs = autoCleanupMs({ settings })
     const cleansBackups = provider === undefined && !(isScheduled && graceMs === null)
     if (cleansBackups) cleanBackups(cli, backupsIn(settings.data.value), flags['dryRun'] ? 'report' : 'delete')
-    const mustAsk = !flags['dryRun'] && !flags['yes'] && !isScheduled
-    const confirmed = mustAsk ? await confirmWaiting(cli, direct, provider) : undefined
+    const canAsk = cli.io.ask !== undefined && !flags['dryRun'] && !isScheduled
+    const unconfirmed = canAsk && !flags['yes'] ? await confirmWaiting(cli, direct, provider) : 'unasked'
     const input: CleanupInput = {
       mode: flags['dryRun'] ? 'report' : 'delete',
       provider,
-      confirmed,
+      confirmed: flags['yes'] ? 'all' : unconfirmed,
       unclaimed: flags['adoptExpired'] ? 'adopt-expired' : 'report',
       reset: flags['forgetReset'] ? 'forget' : 'report',
       waitMs: (flags['waitTimeout'] as number | undefined) ?? proofMs,
@@ -92,6 +97,8 @@ export const define = (command: Command, cli: Cli): void => {
       'Checking direct boxes',
       isScheduled ? direct.cleanupOverdue(input, graceMs) : direct.cleanup(input),
     )
+    if (isScheduled && input.mode === 'delete')
+      recordPass(timerPassFile(settings.data.value), errorOfPass(report.decisions, report.problems))
     const needsReview = isScheduled && input.unclaimed === 'adopt-expired' && report.decisions.some((row) => row.guessedLabel !== undefined)
     cli.exitCode = exitCodeOf(report) || (needsReview ? exitCodes.failure : exitCodes.ok)
     const shown = isScheduled ? report.decisions.filter(isNoteworthy) : report.decisions
@@ -152,9 +159,8 @@ const cleanBackups = (cli: Cli, backups: string, mode: 'report' | 'delete'): voi
   }
 }
 
-/** @returns the waiting boxes that the user wants deleted; undefined without a terminal, where all are deleted */
-const confirmWaiting = async (cli: Cli, direct: Direct, provider: string | undefined): Promise<string[] | undefined> => {
-  if (!cli.io.ask) return undefined
+/** @returns the waiting boxes that the user wants deleted */
+const confirmWaiting = async (cli: Cli, direct: Direct, provider: string | undefined): Promise<string[]> => {
   const waiting = (await direct.expiredBoxes(0)).waiting.filter((box) => provider === undefined || box.provider === provider)
   if (waiting.length === 0) return []
   for (const { leaseID, slug, stay } of waiting) cli.say(`${leaseID} (${slug}) ${waitText(stay)}`)

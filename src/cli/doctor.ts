@@ -17,7 +17,6 @@ import { ApiError, type Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { isCloud, providerNames } from '../providers/registry.ts'
 import { findCoordinator, readAdminToken } from '../leasing/session.ts'
-import { timerChecks } from './timer/paths.ts'
 import { stateStyle } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
@@ -57,7 +56,6 @@ const localChecks = (settings: Settings): DoctorCheck[] => [
   tokenCheck(settings.data.value),
   claimsCheck(settings.data.value),
   ...rehearsalChecks(settings),
-  ...timerChecks(settings.data.value),
 ]
 
 const environmentCheck = (cli: Cli): DoctorCheck => {

@@ -13,6 +13,7 @@ import { createClaimedLease, type Created } from './create.ts'
 import type { Direct } from './direct/types.ts'
 import type { Holder } from './holder.ts'
 import { autoCleanupOf } from './session.ts'
+import { type Ending, endingText } from '../model/direct/watcher.ts'
 
 export interface AcquireOptions {
   /** A lease id chosen by the caller, which makes the create idempotent. */
@@ -83,6 +84,11 @@ const requireRemoteDefault = async ({ client }: Holder): Promise<void> => {
   )
 }
 
+const reportEnding = ({ reporter }: Holder, lease: LeaseView, { guard, isWatched }: Ending, why: string | null): void => {
+  const whyUnwatched = isWatched ? null : (why ?? 'it could not be started')
+  reporter.info(endingText({ leaseID: lease.id, expiresAt: lease.expiresAt, guard, whyUnwatched }))
+}
+
 /** No answer can be lost here, and direct mode writes the claim itself. */
 const createDirectly = async (
   holder: Holder,
@@ -100,6 +106,7 @@ const createDirectly = async (
     throw signal.reason
   })
   reportChanges(holder, request, answer)
+  if (answer.ending) reportEnding(holder, answer.lease, answer.ending, direct.whyUnwatched())
   return { lease: answer.lease, leaseToken: null, reused: answer.reused }
 }
 

@@ -1,7 +1,7 @@
 /** The automatic cleanup that follows a request for a box in direct mode. Its failures must not lose the new lease. */
 import type { LeaseRequest } from '../client/create.ts'
 import { messageOf } from '../client/errors.ts'
-import { needsTimer, overdueCommand } from '../model/direct/overdue.ts'
+import { overdueCommand } from '../model/direct/overdue.ts'
 import type { Holder } from './holder.ts'
 import { autoCleanupMs } from './session.ts'
 
@@ -22,5 +22,5 @@ export const cleanBeside = async (holder: Holder, request: LeaseRequest, spared:
 export const reportOverdue = async (holder: Holder, backend: string): Promise<void> => {
   const expired = await holder.direct?.expiredBoxes(autoCleanupMs(holder), backend).catch(() => null)
   if (!expired?.overdue.length) return
-  holder.notify({ code: 'expired_boxes', count: expired.overdue.length, command: overdueCommand(expired), needsTimer: needsTimer(expired) })
+  holder.notify({ code: 'expired_boxes', count: expired.overdue.length, command: overdueCommand(expired) })
 }

@@ -45,7 +45,7 @@ export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken'> {
   /** It is not retried, because a repeated request would add the time twice. */
   extend(extension: Extension): Promise<void>
   /** Tells a box that guards itself whether a command runs in it. */
-  mark(state: 'running' | 'ready'): Promise<void>
+  mark(state: 'running' | 'ready', options?: { expectsResults: boolean }): Promise<void>
   /** Lifts the idle timeout, for a command that runs without a client. */
   keepUntilTtl(): Promise<void>
   release(options: ReleaseOptions): Promise<ReleaseOutcome>
@@ -112,8 +112,8 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
       const request = { body: { bySeconds }, deadlineMs: 120_000, signal }
       handle.lease = (await client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/extend`, request)).body.lease
     },
-    async mark(state) {
-      if (direct && !hasEnded(handle.lease)) handle.lease = await direct.touch(handle.lease.id, { state })
+    async mark(state, options) {
+      if (direct && !hasEnded(handle.lease)) handle.lease = await direct.touch(handle.lease.id, { state, ...options })
     },
     async keepUntilTtl() {
       const [{ id }, body] = [handle.lease, { idleTimeoutSeconds: capSeconds }]

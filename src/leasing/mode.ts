@@ -1,7 +1,7 @@
 /** What a caller is told about its mode, so that commands need not ask which one it is. */
 import { hasEnded } from '../client/leases.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
-import { needsTimer, overdueCommand, timerAdvice } from '../model/direct/overdue.ts'
+import { overdueCommand } from '../model/direct/overdue.ts'
 import { boxOfPartName } from '../model/explain/resource-name.ts'
 import { unlistedBoxesText } from '../model/installation/stop.ts'
 import { isPastExpiry } from '../model/lease/clocks.ts'
@@ -36,7 +36,7 @@ export const listReminder = async (holder: Holder): Promise<string | null> => {
   if (!direct) return claims.list().claims.some(isDirectClaim) ? 'this machine also has direct leases: "leasehold list --direct"' : null
   const expired = await direct.expiredBoxes(autoCleanupMs(holder))
   if (expired.overdue.length === 0) return null
-  return `some leases have expired; delete them with "${overdueCommand(expired)}"${needsTimer(expired) ? `. ${timerAdvice}` : ''}`
+  return `some leases have expired; delete them with "${overdueCommand(expired)}"`
 }
 
 /** Null unless this computer has a lease of the other mode with this id or slug, or with a box of this name or key. */

@@ -2,14 +2,13 @@
 import { heartbeatWarning } from '../client/heartbeat.ts'
 import { counted } from '../lib/counted.ts'
 import { formatDuration } from '../lib/duration.ts'
-import { timerAdvice } from '../model/direct/overdue.ts'
 import { restartText, type Start } from '../model/lease/stopped.ts'
 import type { Capped, LeaseView } from '../model/wire/index.ts'
 
 export type Notice =
   | ({ code: 'capped' } & Omit<Capped, 'warning'>)
   | { code: 'slug_changed' | 'slug_taken'; wanted: string; given: string }
-  | { code: 'expired_boxes'; count: number; command: string; needsTimer: boolean }
+  | { code: 'expired_boxes'; count: number; command: string }
   | { code: 'box_restarted'; lease: LeaseView; start: Start }
   | { code: 'box_replaced'; lease: LeaseView; why: string }
   | { code: 'heartbeat_failed'; lease: LeaseView; error: unknown }
@@ -27,7 +26,7 @@ export const noticeText = (notice: Notice): string => {
     case 'slug_taken':
       return `the slug ${JSON.stringify(notice.wanted)} is in use; using ${JSON.stringify(notice.given)}`
     case 'expired_boxes':
-      return `${counted(notice.count, 'expired lease')} still ${notice.count === 1 ? 'has' : 'have'} resources; delete them with "${notice.command} --direct"${notice.needsTimer ? `. ${timerAdvice}` : ''}`
+      return `${counted(notice.count, 'expired lease')} still ${notice.count === 1 ? 'has' : 'have'} resources; delete them with "${notice.command} --direct"`
     case 'box_restarted':
       return restartText(notice.lease.id, notice.start)
     case 'box_replaced':

@@ -8,6 +8,7 @@ import { tableCasesAt } from '../support/direct-table.ts'
 import { patience, until } from '../support/until.ts'
 import { directWorld } from './direct-world.ts'
 import { skipDirectWaits } from './in-process.ts'
+import { cleaningEnds } from '../support/leftovers.ts'
 
 const edit = (change: Partial<Claim>) => (file: string) =>
   writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...change }))
@@ -123,8 +124,10 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect(await world.cleanup()).toMatchObject({ status: 1, reasons: ['other_account'] })
     expect((await world.json<LeaseView>(`status ${lease.id}`)).state).toBe('active')
     expect(await world.run(`stop ${lease.id}`)).toMatchObject({ status: 7, err: expect.stringContaining(lease.scope!) })
-    expect(await world.run('warmup --backend sim')).toMatchObject({ status: 1, err: expect.stringContaining('no resources remain') })
     expect(world.claims.list()).toEqual(before)
+    expect(await world.run('warmup --backend sim')).toMatchObject({ status: 1, err: expect.stringContaining('no resources remain') })
+    await cleaningEnds(world.data)
+    expect(world.claims.ids()).toEqual([lease.id])
     switchTo('account.db')
     expect(await world.cleanup()).toMatchObject({ status: 0, reasons: ['removal_unfinished'] })
     expect(world.claims.ids()).toEqual([])

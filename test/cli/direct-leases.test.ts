@@ -151,7 +151,8 @@ describe('a direct lease', slow, () => {
 
   it('cedes its slug once it has expired, and a repeated stop does not reach it', async () => {
     const world = directWorld()
-    const first = await world.warmup('--slug same --ttl 10m')
+    const environment = { ...world.environment, LEASEHOLD_AUTO_CLEANUP: 'off' }
+    const first = JSON.parse((await world.run('warmup --provider simulated --slug same --ttl 10m --json', { environment })).out)
     world.sql('update clock set offset_ms = 3600000')
     expect(JSON.parse((await world.run('warmup --provider simulated --slug same --json')).out).slug).toBe('same')
     expect(await world.run('stop same')).toMatchObject(says(0, first.id))

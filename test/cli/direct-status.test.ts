@@ -21,7 +21,9 @@ const priced = async () => {
 
 it('shows machines with their cost without a provider call, and queues an expired one until its advice is followed', async () => {
   const world = await priced()
-  const [, , expired] = [await world.warmup('--slug live'), await world.warmup('--slug kept --keep'), await world.warmup('--slug old')]
+  for (const flags of ['--slug live', '--slug kept --keep']) await world.warmup(flags)
+  const environment = { ...world.environment, LEASEHOLD_AUTO_CLEANUP: 'off' }
+  const expired = JSON.parse((await world.run('warmup --provider simulated --slug old --json', { environment })).out)
   expect(await world.queue()).toEqual([])
   world.expire(expired)
   const faults = ['read', 'list'].map((operation) => world.fault(operation, 'error-before'))
@@ -127,4 +129,10 @@ it('gives no all-clear for an empty data folder, and names the backend of an unf
   writeFileSync(join(folder, 'backend'), 'ec2')
   for (const command of ['status', 'machines'])
     expect((await world.run(command)).err).toMatch(/test of backend ec2 .*backend test ec2 --cleanup/)
+})
+
+it('needs no review for an expired machine that its watcher deletes', async () => {
+  const world = await priced()
+  world.expire(await world.warmup())
+  expect(await world.json('status')).toMatchObject({ review: { items: [] }, direct: { machines: [{ disposition: 'scheduled' }] } })
 })

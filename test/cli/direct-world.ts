@@ -24,7 +24,8 @@ export const directWorld = () => {
     box.run(typeof line === 'string' ? line.split(' ') : line, { environment, now: Date.now, ...changes })
   const json = async <T>(line: string): Promise<T> => {
     const { status, out, err } = await run(`${line} --json`)
-    expect([line, status, err]).toEqual([line, 0, ''])
+    // Every create of a cloud machine says when it ends.
+    expect([line, status, err.replace(/^leasehold: the machine of lh_.*\n/m, '')]).toEqual([line, 0, ''])
     return JSON.parse(out) as T
   }
   const sql = (text: string, file = 'direct/leasehold.db'): void => {

@@ -34,7 +34,7 @@ it('changes nothing in doctor and a dry run, and needs no settings for a direct 
   expect(await cli('cleanup --provider hetzner --dry-run')).toMatchObject({ status: 0 })
   expect(cloud.calls.filter(({ method }) => method !== 'GET')).toEqual([])
   const made = await warmup(' --type cax11 --region hel1')
-  expect(made).toMatchObject({ status: 0, err: expect.stringMatching(/cannot delete itself.*billed.*leasehold cleanup/) })
+  expect(made).toMatchObject({ status: 0, err: expect.stringMatching(/is deleted, with its files, when it expires/) })
   const [server] = fake.servers.values()
   expect([server.server_type.name, server.location.name]).toEqual(['cax11', 'hel1'])
   expect([(await cli('cleanup --provider hetzner')).status, fake.left()]).toEqual([0, [1, 1, 1]])

@@ -20,13 +20,17 @@ const world = (env = {}, login = async () => null) => {
   return Object.assign(run, { data: box.data })
 }
 
-it('says that an unguarded box is billed until stop, and writes its labels twice in a later run', async () => {
+it('says until when an unguarded box has its results, and writes its labels twice in a later run', async () => {
   const cloud = await startHetzner()
   onTestFinished(() => cloud.stop())
   const run = world(cloud.env)
   await run(addBackend('hetzner', cloud.settings))
   const { status, err } = await run('run --provider hetzner --slug box --download absent -- true')
-  expect([status, err]).toEqual([125, expect.stringContaining('Nothing will end its box, which is billed until "leasehold stop lh_')])
+  expect([status, err]).toEqual([125, expect.stringMatching(/fetch the results of lh_\w+ before \S+Z/)])
+  expect(cloud.calls.filter(({ method }) => method === 'PUT')[1].body.labels).toMatchObject({
+    state: 'running',
+    leasehold_wait_secs: '86400',
+  })
   cloud.calls.length = 0
   expect((await run('run --id box -- true')).status).toBe(0)
   expect(cloud.calls.filter(({ method }) => method === 'PUT').map(({ body }) => body.labels.state)).toEqual(['running', 'ready'])

@@ -16,7 +16,7 @@ const documented = (): Map<string, string[]> => {
 /** The reference names these once, for all commands. */
 const shared = new Set(['--url', '--direct', '--data', '--config', '-o', '--output', '-h', '--help'])
 const aliases = { ls: 'list', rm: 'stop', release: 'stop', 'machine cleanup': 'cleanup' }
-const unlistedFlags = { cp: ['-r', '--recursive'], cleanup: ['--due'], 'backend test': ['--child'], completion: ['--names'] }
+const unlistedFlags = { cp: ['-r', '--recursive'], cleanup: ['--due', '--watch'], 'backend test': ['--child'], completion: ['--names'] }
 
 const ownFlags = (flags: string[]): string[] => flags.filter((flag) => flag.startsWith('-') && !shared.has(flag)).toSorted()
 

@@ -1,17 +1,17 @@
 /** `init --timer`. `test/system/timer.test.ts` runs the result under systemd. */
 import { execFileSync } from 'node:child_process'
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { isTemporary } from '../../src/cli/timer/paths.ts'
 import { launchdSchedule } from '../../src/cli/timer/units.ts'
+import { temporaryFolder } from '../../src/cli/timer/write.ts'
 import { openComputer, slow } from '../modes/world.ts'
 import { startHetzner, token } from '../support/hetzner/server.ts'
 
-it('copies no secret, names the backend that then lacks one, and has doctor report a path that is gone', slow, async () => {
+it('copies no secret, names the backend that then lacks one', slow, async () => {
   const cloud = await startHetzner()
   onTestFinished(() => cloud.stop())
   for (const [name, value] of Object.entries(cloud.env)) vi.stubEnv(name, value)
-  const { ok, cli, json, root } = await openComputer('direct', { provider: 'simulated' })
+  const { ok, json, root } = await openComputer('direct', { provider: 'simulated' })
   await ok(`backend add servers --provider hetzner --set endpoint=${cloud.settings.endpoint}`)
   writeFileSync(`${root}/a/my.yml`, '{}\n')
   const shell = { ...cloud.env, LEASEHOLD_AUTO_CLEANUP: 'off', KUBECONFIG: 'kube', HTTPS_PROXY: 'http://ann:hunter2@127.0.0.1:9' }
@@ -22,18 +22,24 @@ it('copies no secret, names the backend that then lacks one, and has doctor repo
     expect(unit).toContain(`Environment="${entry}"`)
   expect(unit).not.toMatch(new RegExp(`${token}|hunter2`))
   expect(problems).toEqual([expect.stringMatching(/backend servers .*HCLOUD_TOKEN is empty or not set/)])
-
-  const check = async () => JSON.parse((await cli('doctor --provider simulated --json')).out).find(({ name }) => name === 'cleanup timer')
-  expect(await check()).toMatchObject({ level: 'ok' })
-  rmSync(`${root}/a/my.yml`)
-  expect(await check()).toMatchObject({ level: 'error', message: expect.stringContaining('my.yml') })
 })
 
-it('is named by the warnings of an expired machine', async () => {
+it("names no repository's file, which would replace the user's own settings", slow, async () => {
+  const { json, root } = await openComputer('direct', { provider: 'simulated' })
+  writeFileSync(`${root}/a/leasehold.yml`, 'logLevel: info\n')
+  expect(readFileSync((await json('init --timer')).files[0], 'utf8')).not.toContain('--config')
+})
+
+it('fails doctor, and warns in every command, only while an expired machine remains because it has not run', slow, async () => {
   const { ok, cli, pass } = await openComputer('direct', { provider: 'simulated' })
-  await ok('warmup')
+  await ok('init --timer')
+  await ok('warmup', 'a', { LEASEHOLD_AUTO_CLEANUP: 'off' })
+  expect(await cli('doctor')).toMatchObject({ status: 0, out: expect.stringContaining('has never run') })
   await pass(40)
-  for (const line of ['list', 'status', 'warmup']) expect(JSON.stringify(await cli(line)), line).toContain('leasehold init --timer')
+  expect(await cli('doctor')).toMatchObject({ status: 1 })
+  expect((await ok('list')).err).toContain('may still be billed, because the cleanup timer has never run')
+  await ok('cleanup --overdue')
+  expect(await cli('doctor')).toMatchObject({ status: 0, out: expect.stringContaining('last ran at') })
 })
 
 it.each([
@@ -42,7 +48,7 @@ it.each([
   ['/opt/homebrew/Cellar/node/24.1.0/bin/node', true],
   ['/usr/local/lib/node_modules/leasehold/bin/leasehold', false],
 ])('takes %s for temporary: %s', (path, expected) => {
-  expect(isTemporary(path)).toBe(expected)
+  expect(temporaryFolder.test(path)).toBe(expected)
 })
 
 it('writes a launchd agent that a plist parser reads back', () => {

@@ -116,7 +116,15 @@ describe('without a coordinator', () => {
       expires_at: String(now / 1000 + 600),
       ...labels,
     }
-    const facts = { claim, removal: 'none', nowMs: now, backstop: 'stops', ttlEndsAt: now + hour, autoCleanupAt: now + 2 * hour }
+    const facts = {
+      claim,
+      removal: 'none',
+      keepsFiles: true,
+      nowMs: now,
+      backstop: 'stops',
+      ttlEndsAt: now + hour,
+      autoCleanupAt: now + 2 * hour,
+    }
     return endsOf(directOutlook({ ...facts, reasons: [], sight: { kind: 'present', labels: all, guard }, ...rest })).map(
       ([one, at]) => `${one} ${Math.floor(at)}`,
     )
@@ -127,10 +135,11 @@ describe('without a coordinator', () => {
   it.each([
     ['an idle box', {}, ['box-expired 10', 'cleanup-run 10', 'next-box 120']],
     ['a running command', { labels: { state: 'running' } }, ['box-expired 730', 'cleanup-run 730', 'next-box 730']],
-    ['an attached command', { ...attached, keepsFiles: true }, ['still-attached 60', 'cleanup-run 60', 'next-box 120']],
-    ['an attached command on a cloud', attached, ['still-attached 60']],
+    ['an attached command', attached, ['still-attached 60', 'cleanup-run 60', 'next-box 120']],
+    ['an attached command on a cloud', { ...attached, keepsFiles: false }, ['still-attached 60']],
     ['an attached command under a hold', { ...attached, isBlocked: true }, ['box-expired 730', 'cleanup-run 730', 'next-box 730']],
     ['an unarmed guard', { guard: { kind: 'unarmed', why: 'paused' } }, ['cleanup-run 10']],
+    ['a watched machine', { keepsFiles: false, hasWatcher: true, guard: null }, ['cleanup-run 10', 'watcher-lives 120']],
     ['no automatic cleanup', { autoCleanupAt: null }, ['box-expired 10', 'cleanup-run 10']],
     [
       'unsaved results',

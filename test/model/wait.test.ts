@@ -18,7 +18,7 @@ const deadlines = ({ stored = {}, settings = [unset], reuse, expiredAt = 0, grac
   for (const setting of settings) Object.assign(labels, waitNotes(labels, setting, { reuse }), { autoCleanup: 'true' })
   const waits = waitsOf(labels, { expiredAt, reuse, graceMs })
   const stays = listStays({ use: 'none', detached: 'none', unsavedAt: [], ...results, waits: waits && { ...waits, holdEndsAt } })
-  const facts = { claim: { labels }, expiredAt, isBeingDeleted: false, stays }
+  const facts = { claim: { labels, provider: 'docker' }, expiredAt, isBeingDeleted: false, stays }
   return { automatic: automaticAt(facts), overdue: dueAt(facts, 'automatic'), typed: dueAt(facts, 'cleanup') }
 }
 

@@ -97,6 +97,7 @@ const lasting = ['kept', ...blocked, ...inUse]
 const afterWeek = without(lasting, 'attached')
 const unsaved = ['unsaved', 'undownloaded']
 const detachedOutput = ['unread', 'read']
+const withResults = [...lasting, ...unsaved, ...detachedOutput]
 
 /**
  * Each step has the minutes that pass, what the caller then does, the boxes that stay,
@@ -129,26 +130,27 @@ const callers = {
   '`cleanup`': {
     mode: 'direct',
     steps: [
-      [40, answering('n'), all, lasting],
-      [60, answering('n'), all, lasting],
+      [40, answering('n'), all, withResults],
+      [60, answering('n'), all, withResults],
+      [0, twice('cleanup'), all, withResults],
       [0, answering('y'), [...lasting, ...unsaved], lasting],
-      [7 * day, afterClient(twice('cleanup')), afterWeek, lasting],
+      [7 * day, afterClient(twice('cleanup --yes')), afterWeek, lasting],
     ],
   },
   'Automatic cleanup': {
     mode: 'direct',
     steps: [
-      [160, askForBox, all],
-      [7 * day - 150, afterClient(askForBox), all],
-      [50, askForBox, [...lasting, ...detachedOutput], all],
-      [day, askForBox, afterWeek, all],
+      [160, askForBox, all, withResults],
+      [7 * day - 150, afterClient(askForBox), all, lasting],
+      [50, askForBox, [...lasting, ...detachedOutput], lasting],
+      [day, askForBox, afterWeek, lasting],
     ],
   },
   '`cleanup --overdue`': {
     mode: 'direct',
     steps: [
-      [160, twice('cleanup --overdue', {}, () => expect.unreachable('it asked')), all, [...lasting, ...unsaved, 'unread']],
-      [day - 10, afterClient(twice('cleanup --overdue')), all, [...lasting, ...unsaved, 'unread']],
+      [160, twice('cleanup --overdue', {}, () => expect.unreachable('it asked')), all, withResults],
+      [day - 10, afterClient(twice('cleanup --overdue')), all, withResults],
       [20, twice('cleanup --overdue'), all, lasting],
       [6 * day - 160, twice('cleanup --overdue'), all, lasting],
       [50, twice('cleanup --overdue', { LEASEHOLD_AUTO_CLEANUP: 'off' }), all, lasting],

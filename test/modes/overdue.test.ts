@@ -48,7 +48,7 @@ it('gives results a day from its first report, however late that is, and a dry r
   const [{ waitsUntil }] = (await json('cleanup --overdue')).decisions
   await pass(day - 5)
   expect((await ok('cleanup --overdue')).out).toMatch(
-    new RegExp(`billed until ${waitsUntil}.* 0.50* EUR/h; "leasehold stop lh_\\w+ --retain"`),
+    new RegExp(`waits until ${waitsUntil}.* 0.50* EUR/h; "leasehold stop lh_\\w+ --retain"`),
   )
   await pass(10)
   await ok('cleanup --overdue')
@@ -68,17 +68,14 @@ it.each(['running', 'stopped'])('keeps a %s machine whose owner follows its advi
   expect(await left()).toBe(0)
 })
 
-it.each([
-  ['before', 0],
-  ['after', 1],
-])('if the output is read %s the first report, leaves %i machines for the day', async (when, count) => {
+it.each(['before', 'after'])('if the output is read %s the first report, leaves the machine for the day', async (when) => {
   const { ok, pass, claims, withOutput, left } = await onCloud()
   const { id } = await withOutput()
   await pass(40)
   if (when === 'after') await ok('cleanup --overdue')
   detachedRecord(claims.privateFiles(id).folder).write({ id: 'one', state: 'read' })
   await ok('cleanup --overdue')
-  expect(await left()).toBe(count)
+  expect(await left()).toBe(1)
   await pass(day + 5)
   await ok('cleanup --overdue')
   expect(await left()).toBe(0)
@@ -127,14 +124,13 @@ it('leaves a box whose owner had set autoCleanup to off', async () => {
   expect((await json('cleanup --overdue --adopt-expired')).decisions).toMatchObject([{ slug: 'plain', outcome: 'gone' }])
 })
 
-it('refuses a data folder that was never used, and a file that needs approval', async () => {
+it("refuses a data folder that was never used, and reads no repository's file", async () => {
   const { cli, root } = await onCloud()
   expect(await cli(`cleanup --overdue --data ${root}/typo`)).toMatchObject({ status: 2, err: expect.stringContaining('never used') })
   expect(existsSync(`${root}/typo`)).toBe(false)
   expect(await cli(`cleanup --overdue --data ${root}/fresh --adopt-expired --provider simulated`)).toMatchObject(silent)
-  writeFileSync(`${root}/a/leasehold.yml`, 'autoCleanup: 1s\n')
-  const refused = await cli('cleanup --overdue', 'a', {}, async () => 'y')
-  expect(refused).toMatchObject({ status: 2, err: expect.stringContaining('needs approval') })
+  writeFileSync(`${root}/a/leasehold.yml`, 'autoCleanup: soon\n')
+  expect(await cli('cleanup --overdue')).toMatchObject(silent)
 })
 
 it('exits 1 if it leaves an unclaimed machine for a label that needs review', async () => {
@@ -156,11 +152,68 @@ it('says when a cleanup deletes a stopped machine that has lost its reuse name',
   const { ok, json, pass, atCloud } = await onCloud()
   const { id, cloudID, expiresAt } = await json('warmup --reuse dev')
   atCloud((cloud) => cloud.stop(cloudID))
-  const [, at] = /any cleanup after (\S+) deletes it/.exec((await ok('warmup --reuse dev')).err)
+  const [, at] = /it is deleted after ([\d:.TZ-]+Z)/.exec((await ok('warmup --reuse dev')).err)
   expect(Date.parse(at) - Date.parse(expiresAt)).toBe(1000)
   const reasonAfter = async (minutes) => {
     await pass(minutes)
     return (await json('cleanup --overdue')).decisions.find(({ leaseID }) => leaseID === id).reason
   }
   expect([await reasonAfter(25), await reasonAfter(6)]).toEqual(['not_expired', 'expired'])
+})
+
+it.each([
+  ['cleanup', undefined, 1],
+  ['cleanup', 'n', 1],
+  ['cleanup', 'y', 0],
+  ['cleanup --yes', undefined, 0],
+])('%s with the answer %s deletes an empty machine, and leaves %i with results', async (line, answer, count) => {
+  const { ok, pass, withOutput, left } = await onCloud()
+  await withOutput()
+  await ok('warmup')
+  await pass(40)
+  const { out } = await ok(line, 'a', {}, answer && (async () => answer))
+  expect([await left(), /waits until \S+Z/.test(out)]).toEqual([count, count === 1])
+})
+
+it('shows the deadline of results, and advises a stop for that lease alone', async () => {
+  const { ok, json, pass, withOutput } = await onCloud()
+  const { id } = await withOutput()
+  await pass(40)
+  const { review, direct } = await json('status')
+  expect(review.items).toMatchObject([{ command: `leasehold stop ${id} --retain` }])
+  expect((await ok('status')).out).toContain(direct.machines[0].resultsUntil)
+  expect((await ok(`explain ${id}`)).out).toContain('has results that were not collected, and waits until')
+})
+
+it('tells other computers to wait while a machine has results', async () => {
+  const { ok, claims, withOutput, atCloud } = await onCloud()
+  const { id, cloudID } = await withOutput()
+  const label = () => atCloud((cloud) => cloud.get(cloudID).tags.leasehold_wait_secs)
+  expect(label()).toBeUndefined()
+  await ok(`heartbeat ${id}`)
+  expect(label()).toBe('86400')
+  detachedRecord(claims.privateFiles(id).folder).replace('one', null)
+  await ok(`heartbeat ${id}`)
+  expect(label()).toBe('0')
+})
+
+it.each([
+  ['', 1],
+  ['off', 2],
+])('with autoCleanup "%s", the next lease leaves %i machines', async (setting, count) => {
+  const { ok, pass, settle, left } = await onCloud()
+  await ok('warmup', 'a', { CI: 'true', LEASEHOLD_AUTO_CLEANUP: setting })
+  await pass(40)
+  await ok('warmup', 'a', { CI: 'true' })
+  await settle()
+  expect(await left()).toBe(count)
+})
+
+it('reports a protected machine at once, and leaves its claim free', async () => {
+  const { ok, json, pass, atCloud } = await onCloud()
+  const { id, cloudID } = await json('warmup')
+  atCloud((cloud) => cloud.setProtection(cloudID, 'on'))
+  await pass(40)
+  expect((await ok('cleanup --overdue --wait-timeout 1h')).out).toContain('reason=held')
+  await ok(`stop ${id} --retain`)
 })

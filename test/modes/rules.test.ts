@@ -84,7 +84,7 @@ withEachEngine('both modes', () =>
       expect((await cli('heartbeat unsaved')).err).toContain('leasehold cp')
       await expect.poll(boxes).toMatchObject({ unsaved: 'stopped' })
       await pass(6 * 24 * 60)
-      await json('cleanup')
+      await json('cleanup --yes')
       expect([await boxes(), await read('unsaved', 'code')]).toEqual([{ unsaved: 'stopped' }, 'edited\n'])
       // The week counts from the end of the killed run's twelve hours.
       await pass(24 * 60)

@@ -40,7 +40,8 @@ withOwnDocker('a box that still waits', () =>
         expect.stringContaining(`${id} (asleep) waits until`),
         expect.stringContaining('reason=waiting'),
       ])
-      expect((await ok('cleanup --dry-run', 'a', {}, decline)).out).toMatch(/^delete .*waits until/)
+      expect((await ok('cleanup --dry-run --yes', 'a', {}, decline)).out).toMatch(/^delete .*waits until/)
+      for (const line of ['cleanup --dry-run', 'cleanup']) expect((await ok(line)).out).toMatch(/^skip .*work tree's box, and waits until/)
       expect(await boxes()).toEqual({ asleep: 'stopped' })
       await ok('cleanup --yes', 'a', {}, decline)
       expect([questions.length, await boxes()]).toEqual([1, {}])

@@ -101,7 +101,7 @@ withEachEngine('waking', () =>
       await pass(200)
       expect(await ok('run -- cat /notes')).toMatchObject({ out: 'mine\n', err: expect.not.stringContaining('warning') })
       await pass(40)
-      await ok('cleanup')
+      await ok('cleanup --yes')
       expect(await boxes()).toEqual({})
     })
 
@@ -129,7 +129,7 @@ withEachEngine('waking', () =>
       expect(replaced).toMatchObject({ box: expired.box, wakes: false })
       // The week starts again at the replacement, about ten minutes later. The first one began a second after the expiry.
       expect(Date.parse(replaced.cleanupAt) - Date.parse(expired.cleanupAt)).toBeGreaterThanOrEqual(10 * 60_000 - 1000)
-      expect((await json('cleanup')).decisions).toContainEqual(expect.objectContaining({ leaseID: id, outcome: 'gone' }))
+      expect((await json('cleanup --yes')).decisions).toContainEqual(expect.objectContaining({ leaseID: id, outcome: 'gone' }))
     })
 
     it('wakes under a freeze, and without the name of its image', async () => {

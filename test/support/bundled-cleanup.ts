@@ -8,7 +8,9 @@ const sources = launcherIn(resolve(import.meta.dirname, '../..'))
 const original = Reflect.get(ChildProcess.prototype, 'spawn')
 
 ChildProcess.prototype.spawn = function (options) {
-  if (options.args[1] === sources && options.args.includes('--due')) options.args[1] = launcherIn(process.env.LEASEHOLD_TEST_PROGRAM)
+  const at = options.args.indexOf(sources)
+  const isUnattended = options.args.includes('--due') || options.args.includes('--watch')
+  if (at > 0 && isUnattended) options.args[at] = launcherIn(process.env.LEASEHOLD_TEST_PROGRAM)
   return original.call(this, options)
 }
 

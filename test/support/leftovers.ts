@@ -3,7 +3,7 @@
  * Children inherit TMPDIR. A box inherits no environment, but its command line names its folder.
  */
 import { spawnSync } from 'node:child_process'
-import { chmodSync, mkdtempSync, readFileSync, statfsSync } from 'node:fs'
+import { chmodSync, constants, mkdtempSync, readFileSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { listPids } from '../../src/lib/host.ts'
@@ -24,6 +24,18 @@ export const commandLines = (): string[] => (listPids() ?? []).map((pid) => proc
 
 const processesUsing = (folder: string): number[] =>
   (listPids() ?? []).filter((pid) => pid !== process.pid && ['cmdline', 'environ'].some((name) => procFile(pid, name).includes(folder)))
+
+/** A watcher notices only every 30 s that its data folder is gone. One that still has a machine stays, and is reported. */
+const wakeWatchers = (pids: readonly number[]): void => {
+  for (const pid of pids.filter((one) => procFile(one, 'cmdline').includes(' leasehold-watcher '))) {
+    try {
+      const pipe = `/proc/${pid}/fd/0`
+      if (statSync(pipe).isFIFO()) writeFileSync(pipe, '\n', { flag: constants.O_WRONLY | constants.O_NONBLOCK })
+    } catch {
+      // It has exited.
+    }
+  }
+}
 
 /** Automatic cleanup outlives the command that started it, so every teardown of a direct mode's data folder awaits this first. */
 export const cleaningEnds = (data: string): Promise<unknown> =>
@@ -47,6 +59,7 @@ export const watchForLeftovers = (): ((outcome: 'passed' | 'failed') => string[]
   chmodSync(folder, 0o1777)
   process.env.TMPDIR = folder
   return (outcome) => {
+    wakeWatchers(processesUsing(folder))
     // Synchronous, because it runs on exit. Processes that were just signalled get time to end.
     for (let tries = 0; tries < 30 * patience && processesUsing(folder).length > 0; tries++)
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { boxAt } from '../cli/boxes/box.ts'
 import { backgroundWriter, instantFailure, mishaps } from '../cli/boxes/long-job.ts'
 import { awsCli, withAws } from '../support/aws/suite.ts'
@@ -11,6 +11,10 @@ import { awsWithGuest } from '../support/guest/aws.ts'
 import { deletionIsVerified, runSynced } from '../support/guest/cloud.ts'
 import { guestSuite } from '../support/guest/index.ts'
 import { until } from '../support/until.ts'
+import { withNotes } from '../../src/model/direct/auto-cleanup.ts'
+import { openClaims } from '../../src/store/claims.ts'
+import { unpackBefore } from '../chaos/before.ts'
+import { wakeWatcher } from '../support/watcher.ts'
 
 withAws('aws', () => {
   guestSuite('with a guest', () => {
@@ -135,7 +139,7 @@ withAws('aws', () => {
       await until(() => aws.instance().terminated, 'the used box is deleted')
     })
 
-    it('lets the guard end an idle direct machine, whose key and remains cleanup then deletes', { timeout: 240_000 }, async () => {
+    it('lets the guard end an idle direct machine once no hold keeps it, and the watcher its key', { timeout: 400_000 }, async () => {
       await setUp('direct')
       const id = 'lh_0123456789ab'
       for (const _repeat of [1, 2]) await ok('warmup', '--provider', 'aws', '--id', id)
@@ -143,16 +147,29 @@ withAws('aws', () => {
       await until(() => existsSync(aws.guest().inGuest('var/lib/leasehold/labels')), 'the guard has read its labels', 80_000)
       expect((await ok('ssh', id, '--', 'sudo', 'journalctl', '-o', 'cat', '-u', 'leasehold')).out).toContain('leasehold: armed')
 
-      const held = await ok('hold', 'add', id, '--reason', 'test', '--json')
-      expect(held.err).toContain(`will destroy ${aws.instance().id}`)
-      await ok('hold', 'remove', JSON.parse(held.out).id)
-
+      await ok('hold', 'add', id, '--reason', 'test')
       await ok('heartbeat', id, '--idle', '1s')
+      const age = aws.guest().inGuest('var/lib/leasehold/age')
+      const reads = new Set()
+      await until(() => reads.add(readFileSync(age, 'utf8')).size > 12, 'the guard has read its tags more often than it needs', 150_000)
+      const previous = unpackBefore({ commit: '05a51cc5' })
+      onTestFinished(() => previous.remove())
+      const colleague = boxAt(root, null, { ...aws.env, LEASEHOLD_DATA: join(root, 'colleague') })
+      for (const words of [aws.addBackend, ['cleanup', '--adopt-expired']])
+        expect(await colleague.start([previous.program, ...words]).ended).toMatchObject({ status: 0 })
+      expect([aws.guest().running(), aws.instance().terminated]).toEqual([true, expect.toSatisfy((value) => !value)])
+
+      // As if the hour after the hold had passed.
+      await ok('hold', 'remove', id)
+      const claims = openClaims(root)
+      const { claim } = claims.read(id)
+      await claims.write(claim, withNotes(claim, { floorAt: '1', floorState: 'pending' }))
+      await ok('list')
       await until(() => !aws.guest().running(), 'the guest has powered off', 80_000)
       // EC2 terminates an instance that shuts down, if it was launched to.
       expect(aws.instance().request.get('InstanceInitiatedShutdownBehavior')).toBe('terminate')
       await awsCli(aws.proxy, 'ec2', 'terminate-instances', '--instance-ids', aws.instance().id)
-      await ok('cleanup')
+      await until(() => wakeWatcher(root, 'aws') === 'gone', 'the watcher has deleted the remains', 120_000)
       await nothingIsLeft()
       expect((await ok('receipt', id)).out).toMatch(/it (had )?expired when/)
     })

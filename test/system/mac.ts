@@ -17,7 +17,8 @@ import { dockerAt } from '../support/services/docker-command.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 
 /** All of them are part of macOS or its developer tools. */
-const programs = 'cat chmod cp find git grep gzip id ln ls mkdir mv ps readlink rm sed sh sleep ssh stat stty tar touch tr wc xargs'
+const programs =
+  'cat chmod cp date find git grep gzip id ln ls mkdir mkfifo mv ps readlink rm sed sh sleep ssh stat stty tar touch tr wc xargs'
 
 /** @returns a program that becomes `leasehold` on the imitation, in the same process */
 export const imitateMac = (folder: string, leasehold: string): string => {

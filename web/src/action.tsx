@@ -113,7 +113,10 @@ export const AddHold = ({ type, id }: { type: HoldView['targetType']; id: string
     role="operator"
     opensWith="hold"
     effect={`Leasehold will not delete ${id} until the hold is lifted. It keeps costing money.`}
-    send={async (reason) => (await call<{ hold: HoldView }>('POST', '/holds', { targetType: type, targetID: id, reason })).hold.warning}
+    send={async (reason) => {
+      const { hold } = await call<{ hold: HoldView }>('POST', '/holds', { targetType: type, targetID: id, reason })
+      return hold.destroyedAt === undefined ? hold.warning : `The hold does not stop every deletion: ${hold.warning}`
+    }}
   />
 )
 

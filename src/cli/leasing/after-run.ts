@@ -104,6 +104,7 @@ export const leaveRunning = async (context: Run, result: RunResult): Promise<num
     reporter.info(`lease ${lease.id} (${lease.slug}) lives until its TTL at ${lease.expiresAt}, even after the command ends`)
   else cli.warn(endlessText(handle))
   noteJobDownloads(context, result)
+  if (handle.endsByItself()) await reportResultsDeadline(context)
   adviseFollowing(context)
   return exitCodes.ok
 }
@@ -192,10 +193,19 @@ const leaveStopped = async ({ cli, handle }: Run, { syncedBack }: RunResult): Pr
   cli.say(`lease ${lease.id} has expired, and its box stays until ${until}${advice}`)
 }
 
+/** For a direct cloud machine. Never throws. */
+const reportResultsDeadline = async ({ cli, handle: { holder, lease } }: Run): Promise<void> => {
+  const machines = await holder.direct?.machines().catch(() => [])
+  const until = machines?.find(({ leaseID }) => leaseID === lease.id)?.resultsUntil
+  if (until) cli.say(`fetch the results of ${lease.id} before ${until}; after that, its machine can be deleted with them`)
+}
+
 /** Says how long the box has the run's unsaved results. Never throws, so that the command's status is kept. */
-const reportUnsaved = async ({ cli, handle }: Run): Promise<void> => {
+const reportUnsaved = async (context: Run): Promise<void> => {
+  const { cli, handle } = context
   const { holder, lease } = handle
   if (!handle.endsByItself() || lease.state !== 'active') return
+  if (holder.direct && !keepsFiles(lease)) return reportResultsDeadline(context)
   try {
     const read = holder.claims.read(lease.id)
     const waits =

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { Caller } from '../../leasing/caller.ts'
 import type { Settings } from '../../model/settings/config.ts'
-import type { DirectSession } from '../../leasing/direct/types.ts'
+import type { DirectSession, OpenOptions } from '../../leasing/direct/types.ts'
 import { type AdviceFlags, advise as withFlags, withAdvisedSteps } from './advice.ts'
 import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
@@ -30,7 +30,7 @@ export interface Cli extends Caller {
   /** The configured coordinator. */
   connect(settings: Settings): Promise<Session>
   /** The direct door, whatever is configured. */
-  direct(settings: Settings): Promise<DirectSession>
+  direct(settings: Settings, purpose?: OpenOptions['purpose']): Promise<DirectSession>
   /** Can the called command work without a coordinator? */
   worksDirect: boolean
   /** One object: as JSON, or however it is shown to people. */
@@ -95,7 +95,7 @@ export const createCli = (io: Io): Cli => {
     io.err(`leasehold: ${printable(advise(text))}\n`)
   }
   const warned = new Set<string>()
-  let purpose: 'work' | 'dry-run' = 'work'
+  let isDryRun = false
   const cli: Cli = {
     io,
     exitCode: 0,
@@ -106,7 +106,7 @@ export const createCli = (io: Io): Cli => {
     settings: async (flags) => {
       const { loadSettings } = await import('../../leasing/settings/load.ts')
       const chosen = settingFlags(flags)
-      if (flags['dryRun']) purpose = 'dry-run'
+      isDryRun ||= flags['dryRun'] === true
       const settings = await loadSettings(cli, chosen, flags.unapproved ?? (flags['trust'] ? 'use' : 'ask'))
       Object.assign(given, { url: chosen.url, data: chosen.data, config: chosen.config })
       return settings
@@ -124,13 +124,13 @@ export const createCli = (io: Io): Cli => {
       return connect(settings, io.environment, `Start one with "leasehold serve", ${others}`)
     },
     connect: async (settings) => (await import('../../leasing/session.ts')).connect(settings, io.environment),
-    direct: async (settings) => {
+    direct: async (settings, purpose) => {
       const [{ findCoordinator }, { openDirect }] = await Promise.all([
         import('../../leasing/session.ts'),
         import('../../leasing/direct/open.ts'),
       ])
       given.direct = settings.url.from === 'flag' || findCoordinator(settings) !== null
-      const session = await openDirect(cli, settings, purpose)
+      const session = await openDirect(cli, settings, { purpose: isDryRun ? 'dry-run' : purpose, config: given.config })
       const { direct } = session
       return {
         ...session,

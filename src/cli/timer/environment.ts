@@ -1,20 +1,10 @@
 /** The variables of a scheduled cleanup. Only listed ones are copied, so that no secret reaches its files. */
-import { delimiter, isAbsolute, resolve } from 'node:path'
+import { delimiter, isAbsolute } from 'node:path'
 import type { Settings } from '../../model/settings/config.ts'
 import { environmentOf } from '../../model/settings/definitions.ts'
 import type { Io } from '../support/io.ts'
+import { absolutePaths } from '../../leasing/direct/unattended.ts'
 
-const pathVariables = [
-  'AWS_CONFIG_FILE',
-  'AWS_SHARED_CREDENTIALS_FILE',
-  'AZURE_CLIENT_CERTIFICATE_PATH',
-  'AZURE_CONFIG_DIR',
-  'CLOUDSDK_CONFIG',
-  'DOCKER_CONFIG',
-  'GOOGLE_APPLICATION_CREDENTIALS',
-  'KUBECONFIG',
-  'NODE_EXTRA_CA_CERTS',
-]
 const accountVariable = /^(AWS_(PROFILE|REGION|DEFAULT_REGION)|AZURE_(SUBSCRIPTION|TENANT|CLIENT)_ID|(GOOGLE_CLOUD|CLOUDSDK_CORE)_PROJECT)$/
 const endpointVariable = /^(AWS_ENDPOINT_URL\w*|AZURE_AUTHORITY_HOST|CLOUDSDK_API_ENDPOINT_OVERRIDES_\w+|DAYTONA_API_URL|HCLOUD_ENDPOINT)$/
 const networkVariable = /^((HTTPS?|ALL|NO)_PROXY|AWS_EC2_METADATA_DISABLED|METADATA_SERVER_DETECTION)$/i
@@ -22,25 +12,20 @@ const networkVariable = /^((HTTPS?|ALL|NO)_PROXY|AWS_EC2_METADATA_DISABLED|METAD
 /** The settings that decide what a cleanup deletes. */
 const cleanupSettings = ['autoCleanup', 'sweeps', 'providerPackages'] as const
 
-export const timerEnvironment = ({ environment, folder, home }: Io, settings: Settings): Record<string, string> => {
+export const timerEnvironment = (io: Io, settings: Settings): Record<string, string> => {
+  const { environment, home } = io
   const searched = (environment['PATH'] ?? '').split(delimiter).filter(isAbsolute)
   const variables: Record<string, string> = {
     HOME: home,
     PATH: [...new Set([...searched, '/usr/bin', '/bin'])].join(delimiter),
     LEASEHOLD_NODE: process.execPath,
+    ...absolutePaths(io),
   }
-  const absolute = (paths: string): string =>
-    paths
-      .split(delimiter)
-      .filter(Boolean)
-      .map((path) => resolve(folder, path))
-      .join(delimiter)
   for (const [name, value] of Object.entries(environment)) {
     if (!value) continue
     const isListed = [accountVariable, endpointVariable, networkVariable].some((pattern) => pattern.test(name))
     // A URL with `@` may contain a password.
     if (isListed && !value.includes('@')) variables[name] = value
-    if (pathVariables.includes(name)) variables[name] = absolute(value)
   }
   for (const name of cleanupSettings) {
     const { from, value } = settings[name]

@@ -1,27 +1,19 @@
 /** `leasehold init --timer`: writes a schedule for `cleanup --overdue` into the data folder, where no service manager looks. */
 import { execFile } from 'node:child_process'
-import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { findYamlFile } from '../../leasing/settings/config-file.ts'
+import { namedConfig } from '../../leasing/direct/unattended.ts'
 import { packageFile } from '../../lib/package.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import type { CleanupReport } from '../../model/direct/cleanup.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { timerEnvironment } from './environment.ts'
-import { isTemporary, pathsFile, timerFolder } from './paths.ts'
+import { timerFolder } from '../../store/passes.ts'
 import { intervalMinutes, type Job, launchdSchedule, systemdSchedule } from './units.ts'
 
 const trialMs = 120_000
 
-/** The file that this command has read; null if there is none. */
-const findConfig = (cli: Cli, flags: Flags): string | null => {
-  const { environment, folder, home } = cli.io
-  const named = flags.config ?? environment['LEASEHOLD_CONFIG']
-  if (named) return resolve(folder, named)
-  const [local, own] = [folder, join(home, '.config', 'leasehold')].map((one) => findYamlFile(one, 'leasehold', cli.warnOnce))
-  if (local && local !== own) cli.warn(`the timer uses ${local}, and trusts later changes to it; to use another file, pass --config`)
-  return local ?? own ?? null
-}
+/** Folders of `npx` and its kin, of version managers, and of one Homebrew version. */
+export const temporaryFolder = /^(\/private)?\/(tmp|var\/tmp|var\/folders)\/|\/(_npx|dlx|\.?(nvm|fnm|volta|asdf|nodenv|mise)|Cellar)\//
 
 /** What fails in a dry run with the timer's command and environment. This finds missing credentials for any provider. */
 const tryJob = ({ command: [program = '', ...words], environment }: Job): Promise<string[]> =>
@@ -43,25 +35,33 @@ const credentialsAdvice =
 const indented = (lines: readonly string[]): string => lines.map((line) => `  ${line}\n`).join('')
 
 export const writeTimer = async (cli: Cli, flags: Flags, write: (content: string, file: string) => void): Promise<void> => {
-  const settings = await cli.settings(flags)
+  const settings = await cli.settings({ ...flags, unapproved: 'skip' })
   const data = settings.data.value
   // This creates the database, without which `cleanup --overdue` refuses the folder.
   await cli.direct(settings)
   const program = fileURLToPath(packageFile('bin/leasehold'))
-  const config = findConfig(cli, flags)
+  const config = namedConfig(cli.io, flags.config)
   const job: Job = {
     name: `leasehold-cleanup-${sha256(data).slice(0, 8)}`,
     folder: timerFolder(data),
-    command: ['/bin/sh', program, 'cleanup', '--overdue', '--direct', '--data', data, ...(config === null ? [] : ['--config', config])],
+    command: [
+      '/bin/sh',
+      program,
+      'cleanup',
+      '--overdue',
+      '--direct',
+      '--data',
+      data,
+      ...(config === undefined ? [] : ['--config', config]),
+    ],
     environment: timerEnvironment(cli.io, settings),
   }
   const isMac = process.platform === 'darwin'
   const { files, enable, log, remove } = isMac ? launchdSchedule(job) : systemdSchedule(job)
   for (const [file, content] of Object.entries(files)) write(content, file)
-  write(`${JSON.stringify([program, process.execPath, data, ...(config === null ? [] : [config])])}\n`, pathsFile(data))
 
   const problems = await cli.waiting(flags, "Trying the timer's command", tryJob(job))
-  const temporary = [program, process.execPath].filter(isTemporary)
+  const temporary = [program].filter((path) => temporaryFolder.test(path))
   const limit = `A computer that is off or asleep${isMac ? ', or on which you are logged out,' : ''} cleans up nothing, and its machines may still be billed.`
   cli.show(flags, { files: Object.keys(files), enable, log, remove, problems, temporary }, () =>
     [
@@ -74,6 +74,5 @@ export const writeTimer = async (cli: Cli, flags: Flags, write: (content: string
   )
   for (const problem of problems) cli.warn(`under the timer, ${problem}`)
   if (problems.length > 0) cli.say(credentialsAdvice)
-  for (const path of temporary)
-    cli.warn(`${path} may be temporary, and the timer fails once an upgrade or a cache cleanup removes it; "leasehold doctor" reports that`)
+  for (const path of temporary) cli.warn(`${path} may be temporary, and the timer fails once an upgrade or a cache cleanup removes it`)
 }

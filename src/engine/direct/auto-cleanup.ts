@@ -1,5 +1,14 @@
 /** Finds the work of automatic cleanup in the claims and the database, and postpones it. `cleanup.ts` does the work. */
-import { automaticAt, dueAt, type DueFacts, expiredAtOf, notesOf, wasJustTried, withNotes } from '../../model/direct/auto-cleanup.ts'
+import {
+  automaticAt,
+  dueAt,
+  type DueFacts,
+  expiredAtOf,
+  isDueAutomatically,
+  notesOf,
+  wasJustTried,
+  withNotes,
+} from '../../model/direct/auto-cleanup.ts'
 import { claimUse, isDirectClaim, isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import type { ExpiredBoxes } from '../../model/direct/overdue.ts'
@@ -18,7 +27,7 @@ import type { CreateInput } from '../leases/request.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
 import { dueFactsOf, readHolds, recordedFacts, useOf } from './due.ts'
 import { deletionBlock, findRecord, loadRecord } from './record.ts'
-import { type DirectRuntime, timeOf, unlessLocked, withClaim } from './runtime.ts'
+import { type DirectRuntime, hasWatcher, timeOf, unlessLocked, withClaim } from './runtime.ts'
 
 interface Expired extends DueFacts {
   lease: LeaseRow
@@ -56,7 +65,7 @@ const expiredLeases = async (runtime: DirectRuntime, graceMs: number, now: numbe
   return expired
 }
 
-const isAutomatic = (one: Expired, now: number): boolean => !one.isUnreadable && (automaticAt(one) ?? Infinity) <= now
+const isAutomatic = (one: Expired, now: number): boolean => !one.isUnreadable && isDueAutomatically(one, now)
 
 const isBlocked = async (runtime: DirectRuntime, leaseID: string): Promise<boolean> =>
   (await deletionBlock(runtime, await loadRecord(runtime, leaseID))) !== null
@@ -80,7 +89,7 @@ export const expiredBoxes = async (runtime: DirectRuntime, graceMs: number | nul
     const box = { leaseID: id, slug, provider, isClaimedElsewhere: isClaimedElsewhere(runtime, id) }
     const stay = one.isBeingDeleted ? null : stayFor('automatic', one.stays, now)
     if (stay !== null) boxes.waiting.push({ ...box, stay })
-    else if ((await useOf(runtime, id, 0)) === 'none') boxes.overdue.push(box)
+    else if (!hasWatcher(runtime, one.lease) && (await useOf(runtime, id, 0)) === 'none') boxes.overdue.push(box)
   }
   return boxes
 }
@@ -110,6 +119,7 @@ export const takeDue = async (runtime: DirectRuntime, request: CreateInput, { gr
   )
   if (overdue.length === 0) return []
   const { backend } = await chooseBackend(context, actor, projectFor(actor, request.project), request)
+  if (runtime.watchers.isResting(backend.name)) return []
   const now = await context.store.now()
   const taken: string[] = []
   const take = async (file: LockedClaim, { claim }: Expired): Promise<void> => {
@@ -157,8 +167,8 @@ export const markReplaced = (runtime: DirectRuntime, leaseID: string, setting: A
     const now = await runtime.context.store.now()
     const record = await loadRecord(runtime, leaseID)
     if (!keepsFiles(record.lease)) {
-      const at = dueAt(await dueFactsOf(runtime, { ...record, claim: read.claim }), 'cleanup')
-      return at === Infinity ? null : { by: 'cleanup', at: Math.max(at, now) }
+      const at = dueAt(await dueFactsOf(runtime, { ...record, claim: read.claim }), 'automatic')
+      return at === Infinity ? null : { by: hasWatcher(runtime, record.lease) ? 'automatic' : 'cleanup', at: Math.max(at, now) }
     }
     if (notesOf(read.claim).autoCleanup === undefined) return null
     const notes = { ...waitNotes(notesOf(read.claim), setting, record.lease), replacedAt: String(now) }

@@ -1,12 +1,11 @@
 /** The provider calls that direct mode makes on a box: reading it, and updating its labels. */
 import { errorText, redact } from '../../lib/redact.ts'
-import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
+import { copyAdvice } from '../../model/lease/stopped.ts'
 import { notVisibleYetText, unprovedUntil } from '../../model/provision/absence.ts'
 import { otherAccount } from '../../model/account.ts'
 import { expiresAt } from '../../model/lease/clocks.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { movingLabels, type MovingFacts } from '../../model/direct/labels.ts'
-import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { classifyLookUp } from '../../model/provision/index.ts'
 import { whyOtherIdentity } from '../../model/removal/ownership.ts'
@@ -36,7 +35,8 @@ const present = async (
   const signed = await withSignature({ context, attempt }, found)
   const why =
     whyOtherIdentity(resource, found.resource) ?? tagProblemOf(creatorOf(context, attempt), signed, await context.store.now())?.why
-  return why === undefined ? { kind: 'present', labels: found.labels ?? null, guard: found.guard ?? null } : { kind: 'not_ours', why }
+  if (why !== undefined) return { kind: 'not_ours', why }
+  return { kind: 'present', labels: found.labels ?? null, guard: found.guard ?? null, isGoing: found.existence === 'going' }
 }
 
 const lookUp = async (runtime: DirectRuntime, record: LeaseRecord, provider: Provider): Promise<BoxRead> => {
@@ -58,6 +58,7 @@ export const outOfReach = async (
   const account = await scopeOf(providerOf(runtime.context, lease.provider), config)
   if (account.kind === 'unknown') return { kind: 'unreadable', why: redact(account.error) }
   if (account.scope !== attempt.scope) return { kind: 'other_account', why: otherAccount(account.scope, attempt.scope) }
+  runtime.watchers.noteReached(lease.backend)
   return null
 }
 
@@ -173,9 +174,5 @@ export const updateLabels = async (runtime: DirectRuntime, record: LeaseRecord, 
 /** The warning for a box whose guard cannot end it. */
 export const guardWarning = (leaseID: string, observed: BoxRead): string | null => {
   if (observed.kind !== 'present' || observed.guard?.kind !== 'unarmed') return null
-  const provider = observed.labels?.['provider'] ?? ''
-  // A cleanup of Docker or process boxes would also delete those that still wait.
-  const isCleaned = !keepsFiles({ provider }) && decideDirect(observed.labels, Infinity).action === 'delete'
-  const later = isCleaned ? `, or with "leasehold cleanup --provider ${provider}" once it has expired` : ''
-  return `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: delete it with "leasehold stop ${leaseID}"${later}`
+  return `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: delete it with "leasehold stop ${leaseID}"`
 }

@@ -5,7 +5,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
 import { forgetAdvice } from '../../model/account.ts'
-import { automaticAt, type DueFacts, notesOf, onlyIfStopped, withNotes } from '../../model/direct/auto-cleanup.ts'
+import { isDueAutomatically, onlyIfStopped, seenAt, withNotes } from '../../model/direct/auto-cleanup.ts'
 import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
 import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
 import {
@@ -14,13 +14,13 @@ import {
   decideUnclaimed,
   verdictOf,
   withIgnoredWait,
+  withWaitAdvice,
   type CleanupFacts,
   type CleanupReport,
   type CleanupRow,
   type CleanupVerdict,
 } from '../../model/direct/cleanup.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
-import { waitForResults } from '../../model/direct/scheduled.ts'
 import { clockProblems, surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { stayFor } from '../../model/lease/stay.ts'
@@ -36,11 +36,9 @@ import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { releaseLease } from '../leases/release.ts'
 import { adoptExpired, groupOf, leftBehind, type Unclaimed } from './adopt-expired.ts'
-import { isClaimedElsewhere } from './auto-cleanup.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { readBox } from './box.ts'
 import { dueFactsOf } from './due.ts'
-import { priceOf } from './machines.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
 import { resume } from './run-steps.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
@@ -60,18 +58,21 @@ import { hasSavedLabel } from '../../model/keeping/explicit-label.ts'
 import { callProvider, unknownOutcome } from '../backends/call.ts'
 import { manualSteps } from '../remove/remaining.ts'
 import { isHeldEndlessly } from '../../model/direct/floor.ts'
+import { stopCommand } from '../../model/direct/overdue.ts'
+import { isClaimedElsewhere } from './auto-cleanup.ts'
+import { priceOf } from './machines.ts'
 
 export interface CleanupInput {
   mode: 'report' | 'delete'
   provider?: string | undefined
-  /** A `schedule` cleans only cloud machines and pods, and gives those with uncollected results a day. Default: `user`. */
+  /** A `schedule` cleans only cloud machines and pods, and shortens no wait. Default: `user`. */
   caller?: 'user' | 'schedule'
   /** What happens to expired boxes that have no claim on this machine. Default: `report`. */
   unclaimed?: 'report' | 'adopt-expired'
   /** What happens to the boxes of a Docker Engine that another has replaced. Default: `report`. */
   reset?: 'report' | 'forget'
-  /** Of the boxes that still wait after their expiry, only these leases' are deleted. Default: all. */
-  confirmed?: readonly string[] | undefined
+  /** The leases whose wait a person has cut short. `unasked`: there was no person to ask. */
+  confirmed: readonly string[] | 'all' | 'unasked'
   /** How long to wait for each deletion to be verified. */
   waitMs: number | ((provider: string) => number)
 }
@@ -161,27 +162,10 @@ const forget = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim, v
   return verdict
 }
 
-/** Null unless a schedule leaves the machine for its results. The first such report is recorded, because it starts the wait. */
-const postpone = async (
-  { runtime, listings, mode }: CleanupRun,
-  file: LockedClaim,
-  { record, due, now }: { record: LeaseRecord; due: DueFacts; now: number },
-  verdict: CleanupVerdict & Partial<CleanupRow>,
-): Promise<CleanupVerdict | null> => {
-  const listed = listings.flatMap(({ boxes }) => boxes).find(({ head }) => head.resource.immutableId === record.attempt.immutable_id)
-  const machine = {
-    ...due,
-    provider: record.lease.provider,
-    guard: verdict.guard ?? null,
-    isGoing: listed?.head.existence === 'going',
-    price: await priceOf(runtime, record),
-    isClaimedElsewhere: isClaimedElsewhere(runtime, file.leaseID),
-  }
-  const wait = waitForResults(verdict, machine, now)
-  if (wait === null) return null
-  const reportedAt = String(wait.reportedAt)
-  if (mode === 'delete' && notesOf(due.claim).reportedAt !== reportedAt) file.write(due.claim, withNotes(due.claim, { reportedAt }))
-  return { ...verdict, ...wait.verdict }
+const deleterOf = ({ confirmed, caller, graceMs }: CleanupRun, leaseID: string): 'cleanup' | 'unasked' | 'automatic' => {
+  if (caller === 'schedule' || graceMs !== undefined) return 'automatic'
+  if (confirmed === 'unasked') return 'unasked'
+  return confirmed === 'all' || confirmed.includes(leaseID) ? 'cleanup' : 'automatic'
 }
 
 /** Null: the lease has nothing to report. */
@@ -198,14 +182,16 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   const claim = authority.kind === 'claimed' ? authority.claim : null
   const now = surelyReached(await timeOf(runtime))
   const due = claim && (await dueFactsOf(runtime, { ...record, claim, use: await file.use() }, run.graceMs))
-  if (run.graceMs !== undefined && ((due && automaticAt(due)) ?? Infinity) > now) return null
-  const obeysWaits = run.confirmed !== undefined && !run.confirmed.includes(file.leaseID)
-  const stay = due && stayFor(obeysWaits ? 'automatic' : 'cleanup', due.stays, now)
+  if (run.graceMs !== undefined && !(due && isDueAutomatically(due, now))) return null
+  const stay = due && stayFor(deleterOf(run, file.leaseID), due.stays, now)
   const decided = claim === null ? verdictOf('never_made') : await classify(run, record, { claim, nowMs: now, stay })
-  const verdict = run.graceMs === undefined ? decided : onlyIfStopped(decided)
+  const verdict = run.graceMs !== undefined && keepsFiles(record.lease) ? onlyIfStopped(decided) : decided
+  if (due && verdict.waitsUntil !== undefined) {
+    if (seenAt(due) === null && run.mode === 'delete') file.write(due.claim, withNotes(due.claim, { reportedAt: String(now) }))
+    const stop = stopCommand([{ leaseID: file.leaseID, isClaimedElsewhere: isClaimedElsewhere(runtime, file.leaseID) }])
+    return withWaitAdvice(verdict, await priceOf(runtime, record), stop)
+  }
   if (!changesSomething(verdict)) return verdict
-  const postponed = due && run.caller === 'schedule' ? await postpone(run, file, { record, due, now }, verdict) : null
-  if (postponed !== null) return postponed
   if (run.mode === 'report') return withIgnoredWait(verdict, due?.isBeingDeleted === false ? stayFor('automatic', due.stays, now) : null)
   try {
     if (claim && verdict.reason === 'engine_reset') return await forget(runtime, file, claim, verdict)
@@ -364,11 +350,11 @@ export const cleanDue = async (
   runtime: DirectRuntime,
   leaseIDs: readonly string[],
   graceMs: number,
-  { mode, waitMs }: Pick<CleanupInput, 'mode' | 'waitMs'> = { mode: 'delete', waitMs: 30_000 },
+  { mode, waitMs }: Pick<CleanupInput, 'mode' | 'waitMs'>,
 ): Promise<CleanupRow[]> => {
   const claims = new Map(runtime.claims.list().claims.map((claim) => [claim.leaseID, claim]))
   const { lease } = await loadRecord(runtime, leaseIDs[0] ?? '')
   const listings = await listDirect(runtime, lease.provider, { wanted: ({ name }) => name === lease.backend })
-  const run: CleanupRun = { mode, waitMs, runtime, claims, listings, graceMs }
+  const run: CleanupRun = { mode, waitMs, runtime, claims, listings, graceMs, confirmed: [] }
   return (await eachBounded(leaseIDs, atOnce, (leaseID) => cleanOne(run, leaseID))).flat()
 }

@@ -22,7 +22,7 @@ import { timingOf } from '../backends/timing.ts'
 import { abandonedKeptLeases } from './auto-cleanup.ts'
 import { ensureBackend, followEngine } from './backends.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, outOfReach } from './box.ts'
-import { withClaim, type DirectRuntime } from './runtime.ts'
+import { hasWatcher, withClaim, type DirectRuntime } from './runtime.ts'
 import { namedDirectly, type NamedOptions, withName } from './reuse.ts'
 import { runSteps, resume } from './run-steps.ts'
 import { finish, orderRollback } from './end.ts'
@@ -30,12 +30,15 @@ import { freeAddresses } from './free-addresses.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, type LeaseRecord } from './record.ts'
 import { viewDirect } from './view.ts'
 import { wantedFloor } from './floor.ts'
+import type { Ending } from '../../model/direct/watcher.ts'
 
 export interface DirectCreated {
   lease: LeaseView
   warnings: string[]
   reused?: boolean
   started?: LeaseAnswer['started']
+  /** Of a new cloud machine or pod that can expire. */
+  ending?: Ending
 }
 
 export interface DirectInput extends CreateInput {
@@ -112,7 +115,8 @@ const provision = async (
   try {
     const reserved = await loadRecord(runtime, file.leaseID)
     const waits = waitNotes({}, autoCleanup, reserved.lease)
-    const notes = keepsFiles(reserved.lease) ? ({ autoCleanup: 'true', ...waits } as const) : {}
+    const watched = autoCleanup.kind === 'off' ? 'false' : 'true'
+    const notes = keepsFiles(reserved.lease) ? ({ autoCleanup: 'true', ...waits } as const) : ({ watched } as const)
     claim ??= file.write(null, withNotes(claimFor(runtime, reserved, 'provisioning', await store.now()), notes))
     const provider = providerOf(runtime.context, reserved.lease.provider)
     if (!provider.relabel) throw new Error(`the ${provider.name} provider has no "relabel", which direct mode needs; use a coordinator`)
@@ -121,6 +125,7 @@ const provision = async (
     const unreached = wasChecked ? null : await outOfReach(runtime, reserved)
     const isRejectedNext = unreached?.kind === 'other_account' && reserved.attempt.called_at === null
     if (unreached !== null && !isRejectedNext) throw new Error(unreached.why)
+    if (!keepsFiles(reserved.lease)) await runtime.watchers.start(runtime, reserved.lease.backend)
     const record = await untilProvisioned(runtime, reserved, signal)
     // A box that is still booting may be replaced, and the claim would then disagree with the database.
     if (record.lease.state === 'active') claim = file.write(claim, { ...claim, ...recordedOf(record) })
@@ -181,13 +186,19 @@ export const createDirect = async (
     if (keepsFiles(lease)) warnings.push(...shortWaitWarnings(autoCleanup, lease))
     const isArmed = (earlier === null || !isReady(earlier)) && (await provision(runtime, file, earlier, autoCleanup, signal))
     warnings.push(...(await engineWarnings(context, lease)))
-    if (isArmed) return { lease: await viewDirect(runtime, leaseID), warnings }
+    const isWatched = hasWatcher(runtime, lease)
+    const endingOf = (guard: Ending['guard']): Pick<DirectCreated, 'ending'> =>
+      keepsFiles(lease) || lease.keep ? {} : { ending: { guard, isWatched } }
+    const { backstop } = providerOf(context, lease.provider)
+    if (isArmed) return { lease: await viewDirect(runtime, leaseID), warnings, ...endingOf(backstop) }
     const observed = await readBox(runtime, await loadRecord(runtime, leaseID))
     // A repeated create finds the lease active in the database, whatever has become of its box.
     if (earlier !== null && observed.kind === 'absent') throw boxEnded(leaseID, 'its box is gone')
     if (earlier !== null && observed.kind === 'present' && observed.guard?.kind === 'ended') throw boxEnded(leaseID, observed.guard.why)
     const unarmed = guardWarning(leaseID, observed)
-    return { lease: await viewDirect(runtime, leaseID), warnings: unarmed === null ? warnings : [...warnings, unarmed] }
+    if (unarmed !== null && !isWatched) warnings.push(unarmed)
+    const hasGuard = observed.kind === 'present' && observed.guard?.kind === 'armed'
+    return { lease: await viewDirect(runtime, leaseID), warnings, ...endingOf(hasGuard ? backstop : 'none') }
   }
   const locked = (): Promise<DirectCreated> => withClaim(runtime, leaseID, create)
   return input.reuse === undefined ? locked() : withName(runtime, input.reuse, signal, locked)

@@ -1,20 +1,20 @@
 /** Gathers a direct box's reasons to stay from this computer's records. */
-import { type DueFacts, expiredAtOf, notesOf } from '../../model/direct/auto-cleanup.ts'
+import { type DueFacts, expiredAtOf, notesOf, seenAt } from '../../model/direct/auto-cleanup.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { type HoldRecord, laterHolds, waitsOf } from '../../model/direct/wait.ts'
 import { isLive } from '../../model/lease/index.ts'
-import type { Use } from '../../model/lease/stay.ts'
+import type { MachineWaits, Use, Waits } from '../../model/lease/stay.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import { listHolds } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { gatherStays } from '../../store/stays.ts'
-import { unsavedRecord } from '../../store/unsaved.ts'
 import { leaseFacts } from '../facts.ts'
 import { holdTargetOf } from '../keeping/deadline.ts'
 import { loadRecord } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
+import { keepsFiles } from '../../model/lease/stopped.ts'
 
 export interface DueRecord {
   claim: Claim
@@ -45,12 +45,6 @@ export const useOf = ({ claims }: DirectRuntime, leaseID: string, lockWaitMs: nu
       throw error
     })
 
-/** A live run's own results do not count, so that the TTL still ends its machine. */
-export const hasUncollected = async ({ claims }: DirectRuntime, leaseID: string): Promise<boolean> => {
-  const abandoned = await unsavedRecord(claims.privateFiles(leaseID).folder).abandoned()
-  return abandoned.length > 0 || claims.resultFacts(leaseID).detached === 'unread'
-}
-
 /** Includes the holds that have ended. */
 export const readHolds = async ({ context }: DirectRuntime): Promise<HoldRecord[]> => {
   const now = await context.store.now()
@@ -72,19 +66,31 @@ const holdEndOf = async (runtime: DirectRuntime, { claim, holds }: DueRecord, ex
   return holdAmong(later, holdTargetOf(lease, attempt))?.endsAt
 }
 
+const boxWaits = async (runtime: DirectRuntime, record: DueRecord, graceMs: number): Promise<Waits | undefined> => {
+  const { expiredAt } = recordedFacts(record)
+  const waits = waitsOf(notesOf(record.claim), { expiredAt, reuse: record.lease.reuse, graceMs })
+  return waits && { ...waits, holdEndsAt: await holdEndOf(runtime, record, expiredAt) }
+}
+
+const machineWaits = async (runtime: DirectRuntime, record: DueRecord): Promise<MachineWaits> => {
+  const facts = recordedFacts(record)
+  const since = seenAt(facts) ?? Math.max(facts.expiredAt, await runtime.context.store.now())
+  const isGuarded = runtime.context.providers.get(record.lease.provider)?.backstop === 'destroys'
+  return { kind: 'machine', since, guardAt: isGuarded ? facts.expiredAt : undefined }
+}
+
 /**
  * @param graceMs the caller's own `autoCleanup`. The default gives the earliest time for any command's cleanup, which is the one to print
  * @throws if the records of its results cannot be read
  */
 export const dueFactsOf = async (runtime: DirectRuntime, record: DueRecord, graceMs = 0): Promise<DueFacts> => {
-  const { claim, lease, use = 'none' } = record
+  const { lease, use = 'none' } = record
   const recorded = recordedFacts(record)
-  const waits = waitsOf(notesOf(claim), { expiredAt: recorded.expiredAt, reuse: lease.reuse, graceMs })
   const stays = await gatherStays(runtime.claims, 'automatic', {
     leaseID: lease.id,
     isKept: isKeptOnRecord(leaseFacts(lease)),
     readUse: () => use,
-    waits: waits && { ...waits, holdEndsAt: await holdEndOf(runtime, record, recorded.expiredAt) },
+    waits: keepsFiles(lease) ? await boxWaits(runtime, record, graceMs) : await machineWaits(runtime, record),
   })
   return { ...recorded, stays }
 }

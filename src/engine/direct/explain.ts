@@ -16,10 +16,11 @@ import { conclusionNode } from '../explain/types.ts'
 import { leaseFacts } from '../facts.ts'
 import { readStopped } from '../leases/stopped.ts'
 import { readBox } from './box.ts'
-import { dueFactsOf, hasUncollected, useOf } from './due.ts'
+import { dueFactsOf, useOf } from './due.ts'
 import { findRecord, isGone, leaseOfRef, removalOf, type LeaseRecord } from './record.ts'
-import type { DirectRuntime } from './runtime.ts'
+import { type DirectRuntime, hasWatcher } from './runtime.ts'
 import { floorOf, withFloor } from '../../model/direct/floor.ts'
+import { hasResults } from '../../model/lease/stay.ts'
 
 const unclaimed: Outlook = {
   standing: 'needs-review',
@@ -66,7 +67,8 @@ const outlookOf = async (
     keepsFiles: keepsFiles(lease),
     canStart: (await readStopped(runtime.context, record))?.why === null,
     reasons: due.stays,
-    hasUncollected: await hasUncollected(runtime, lease.id),
+    hasUncollected: hasResults(runtime.claims.resultFacts(lease.id)),
+    hasWatcher: hasWatcher(runtime, lease),
     isOpen: use === 'program',
     ttlEndsAt: hardEnd(facts),
     liveRun: notesOf(claim).boxState === 'running' && use === 'command',

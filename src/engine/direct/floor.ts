@@ -75,13 +75,19 @@ const moveFloor = async (runtime: DirectRuntime, file: LockedClaim, held: HeldLe
  * Writes each label that is out of date.
  * @param held the leases of a new hold or freeze, which are written in any case
  * @param ifLocked a command that works on the lease may keep its lock for minutes
+ * @param backend only its machines
  */
-export const moveFloors = async (runtime: DirectRuntime, ifLocked: 'wait' | 'skip', held?: HeldLeases): Promise<FloorProblem[]> => {
+export const moveFloors = async (
+  runtime: DirectRuntime,
+  ifLocked: 'wait' | 'skip',
+  held?: HeldLeases,
+  backend?: string,
+): Promise<FloorProblem[]> => {
   const problems: FloorProblem[] = []
   const visit = async (claim: Claim): Promise<void> => {
     const { leaseID } = claim
     const record = await findRecord(runtime, leaseID)
-    if (record === null || record.instance.state === 'terminated') return
+    if (record === null || record.instance.state === 'terminated' || record.lease.backend !== (backend ?? record.lease.backend)) return
     const own = held?.leaseIDs.includes(leaseID) ? held : undefined
     if (own === undefined && (await wantedFloor(runtime, record, notesOf(claim))) === null) return
     const move = async (file: LockedClaim): Promise<void> => {

@@ -4,7 +4,7 @@ import { type AutoCleanup, waitNotes } from '../../model/direct/wait.ts'
 import { canWake, isWakeable, wakeAdvice } from '../../model/direct/wake.ts'
 import { expiresAt, hardEnd } from '../../model/lease/clocks.ts'
 import { type Claim, claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
-import type { MovingFacts } from '../../model/direct/labels.ts'
+import { type MovingFacts, resultsWaitLabel } from '../../model/direct/labels.ts'
 import { decideEndAtTtl, decideTouch, isNegligible, type Touch, type TouchDecision } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { decideExtend, isLive } from '../../model/lease/index.ts'
@@ -18,8 +18,8 @@ import { cannotExtend, recordExtension } from '../leases/extend.ts'
 import { canCopyFrom } from '../leases/stopped.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from './box.ts'
-import { timeOf, withClaim, type DirectRuntime } from './runtime.ts'
-import { hasUncollected } from './due.ts'
+import { hasWatcher, timeOf, withClaim, type DirectRuntime } from './runtime.ts'
+import { hasResults } from '../../model/lease/stay.ts'
 import { finish, orderExpiry } from './end.ts'
 import { deletionBlock, loadRecord, requireClaim, type LeaseRecord } from './record.ts'
 import { deleteLeftovers } from './run-steps.ts'
@@ -35,6 +35,8 @@ export interface DirectHeartbeat extends Touch {
   bySeconds?: number
   /** Saves the write to a running box that was renewed a moment ago. */
   onlyIfDue?: true
+  /** The command that follows has a download or a `--sync-back`, which is not on record yet. */
+  expectsResults?: boolean
   /** Of a command that reuses the box by its name. */
   autoCleanup?: AutoCleanup
   /** The lease is about to be used from this repository. Missing: a plain heartbeat, which may come from anywhere. */
@@ -64,6 +66,17 @@ const extended = ({ lease, attempt }: LeaseRecord, renewed: MovingFacts, bySecon
   return to
 }
 
+/** Other computers cannot see the records of a cloud machine's results. */
+const waitLabelOf = (
+  { claims }: DirectRuntime,
+  { lease }: LeaseRecord,
+  labels: Readonly<Record<string, string>>,
+  { expectsResults }: DirectHeartbeat,
+): number | undefined => {
+  if (keepsFiles(lease)) return undefined
+  return resultsWaitLabel(labels, expectsResults || hasResults(claims.resultFacts(lease.id)) ? 'some' : 'none')
+}
+
 interface Expiry {
   decision: Exclude<TouchDecision, { kind: 'move' }>
   hasGuardEnded: boolean
@@ -86,7 +99,8 @@ const endExpired = async (
   const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
   const isBlocked = floorOf(notesOf(claim)) > at || (await deletionBlock(runtime, record)) !== null
   const box = { keepsFiles: keepsFiles(lease), hasStopped: keepsFiles(lease) && hasGuardEnded, isBlocked }
-  const end = decision.kind === 'expire' ? decideEndAtTtl({ ...box, hasUncollected: await hasUncollected(runtime, lease.id) }) : 'leave'
+  const end =
+    decision.kind === 'expire' ? decideEndAtTtl({ ...box, hasUncollected: hasResults(runtime.claims.resultFacts(lease.id)) }) : 'leave'
   if (end !== 'leave') await updateLabels(runtime, record, { ...leaseFacts(lease), state: 'expired', keep: false, lastTouchedAt: at })
   // A command that outlived the TTL under a hold must not leave its grace period behind.
   if (isBlocked && hasCommandEnded && decision.kind === 'expire' && !hasGuardEnded) {
@@ -136,7 +150,8 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
       const expiry = { decision, hasGuardEnded: observed.guard?.kind === 'ended', hasCommandEnded, at: now }
       throw await endExpired(runtime, file, { ...record, claim }, expiry)
     }
-    const to = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)
+    const renewed = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)
+    const to = { ...renewed, waitMs: waitLabelOf(runtime, record, observed.labels, input) }
     const isFresh = input.onlyIfDue && observed.guard?.kind === 'armed' && isNegligible(observed.labels, leaseFacts(record.lease), to)
     if (!isFresh) await updateLabels(runtime, record, to, to.lastTouchedAt)
     if (input.bySeconds !== undefined)
@@ -144,8 +159,9 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     const place = use?.kind === 'move' ? { repoRoot: runtime.repoRoot, claimedAt: claimTime(now) } : {}
     const notes = notesOf(claim)
     const waits = notes.autoCleanup && input.autoCleanup && waitNotes(notes, input.autoCleanup, record.lease)
+    const unwatched = notes.watched && input.autoCleanup?.kind === 'off' && ({ watched: 'false' } as const)
     file.write(claim, {
-      ...withNotes(claim, { ...waits, boxState: to.state }),
+      ...withNotes(claim, { ...waits, ...unwatched, boxState: to.state }),
       ...place,
       lastUsedAt: claimTime(now),
       idleTimeoutSeconds: to.idleSeconds,
@@ -155,6 +171,6 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
       await runtime.refreshAccess(record.lease, record.attempt)
     await deleteLeftovers(runtime, record)
     const view = await viewDirect(runtime, leaseID)
-    const unarmed = guardWarning(leaseID, observed)
+    const unarmed = hasWatcher(runtime, record.lease) ? null : guardWarning(leaseID, observed)
     return unarmed === null ? view : { ...view, accessWarning: unarmed, accessWarningCode: 'guard_unarmed' }
   })

@@ -2,7 +2,7 @@
 import { iso } from '../../lib/iso-time.ts'
 import { storedPrice, tablePrice } from '../../model/cost.ts'
 import { expiredAtOf, notesOf } from '../../model/direct/auto-cleanup.ts'
-import { isReady } from '../../model/direct/claim-file.ts'
+import { type Claim, isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import type { DirectMachineView } from '../../model/direct/machines.ts'
 import { surelyReached } from '../../model/direct/time.ts'
@@ -15,9 +15,9 @@ import { placementOf } from '../../store/attempts.ts'
 import { savePrice } from '../../store/costs.ts'
 import { leaseFacts } from '../facts.ts'
 import { isClaimedElsewhere } from './auto-cleanup.ts'
-import { isBeingDeleted } from './due.ts'
+import { dueFactsOf, isBeingDeleted } from './due.ts'
 import { deletionBlock, loadRecord, unfinishedLeases, type LeaseRecord } from './record.ts'
-import { timeOf, type DirectRuntime } from './runtime.ts'
+import { hasWatcher, timeOf, type DirectRuntime } from './runtime.ts'
 import { endlessMs, floorOf } from '../../model/direct/floor.ts'
 
 /** Direct mode has no background task that prices machines, so the configured price is saved here for the lists and totals. */
@@ -28,13 +28,12 @@ export const priceOf = async ({ context }: DirectRuntime, { attempt, config }: L
   return attempt.machine_ended_at === null ? price : null
 }
 
-const mayHaveResults = ({ claims }: DirectRuntime, leaseID: string): boolean => {
-  try {
-    const { unsavedAt, detached } = claims.resultFacts(leaseID)
-    return unsavedAt.length > 0 || detached !== 'none'
-  } catch {
-    return true
-  }
+/** By when its results must be fetched, in ms; null if it has none. Results that cannot be read count until its expiry. */
+const resultsDeadline = async (runtime: DirectRuntime, record: LeaseRecord, claim: Claim): Promise<number | null> => {
+  const due = await dueFactsOf(runtime, { ...record, claim }).catch(() => null)
+  if (due === null) return record.lease.expires_at
+  const stay = due.stays.find(({ reason }) => reason === 'results')
+  return stay ? (stay.guardAt ?? stay.until) : null
 }
 
 const stateOf = ({ deletion, expiredAt, now }: DirectMachine): DirectMachineView['state'] => {
@@ -52,11 +51,13 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
   const isKept = !isOrdered && isKeptOnRecord(leaseFacts(lease))
   const cleanupAt = read.kind === 'claim' && isReady(read.claim) ? expiredAtOf(read.claim, lease.expires_at) : lease.expires_at
   const floorAt = read.kind === 'claim' ? floorOf(notesOf(read.claim)) : 0
+  const resultsAt = read.kind === 'claim' ? await resultsDeadline(runtime, record, read.claim) : null
   const facts: DirectMachine = {
     isKept: isKept || isHeld,
     endlesslyHeldSince: floorAt === endlessMs && !isKept ? Math.min(lease.expires_at, isOrdered ? orderedAt : Infinity) : null,
     // No client can resume after the TTL, so the grace period of a running command ends there.
     expiredAt: Math.min(cleanupAt, Math.max(floorAt, hardEnd(leaseFacts(lease)))),
+    isWatched: hasWatcher(runtime, lease) && resultsAt === null && cleanupAt <= now,
     deletion: isOrdered ? { orderedAt, hasFailed: failed !== undefined } : null,
     now,
   }
@@ -73,7 +74,8 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
     cleanupAt: iso(Math.min(cleanupAt, endlessMs)),
     price: await priceOf(runtime, record),
     error: failed?.error ?? null,
-    hasResults: mayHaveResults(runtime, lease.id),
+    hasResults: resultsAt !== null,
+    resultsUntil: resultsAt === null || facts.isKept || floorAt === endlessMs ? null : iso(resultsAt),
     isClaimedElsewhere: isClaimedElsewhere(runtime, lease.id),
   }
 }

@@ -5,6 +5,7 @@ import { WaitsForBudget } from '../budget/deferral.ts'
 import { lockMs, renewMs, type RowLock } from '../pipeline/index.ts'
 import { releaseDeadCommands, type DirectRuntime } from './runtime.ts'
 import { loadRecord, type LeaseRecord } from './record.ts'
+import { refusalOf } from '../../model/removal/record.ts'
 
 interface Due {
   table: 'instances' | 'removals'
@@ -43,6 +44,16 @@ const step = async (runtime: DirectRuntime, { table, id }: Due, interrupt?: Abor
   }
 }
 
+/** Only a person can lift the block, so waiting would only keep the claim locked. */
+const isBlocked = ({ instance, removals }: LeaseRecord): boolean => {
+  const due = removals.filter((row) => row.due_at !== null)
+  return (
+    instance.state === 'terminating' &&
+    due.length > 0 &&
+    due.every((row) => row.held_by !== null || ['blocked', 'protected'].includes(refusalOf(row) ?? ''))
+  )
+}
+
 export interface RunOptions {
   /** How long to wait for steps that are not due yet, such as the next check of a deletion. */
   waitMs: number
@@ -69,7 +80,7 @@ export const runSteps = async (runtime: DirectRuntime, leaseID: string, options:
     if (until?.(record) === true || !next || signal?.aborted === true || performance.now() > end + overtimeMs) return record
     const pauseMs = next.at - (await runtime.context.store.now())
     if (pauseMs <= 0) await step(runtime, next, signal)
-    else if (performance.now() + pauseMs > end) return record
+    else if (performance.now() + pauseMs > end || isBlocked(record)) return record
     else {
       await beforePause?.(record)
       await sleep(pauseMs, undefined, { signal }).catch(() => {})

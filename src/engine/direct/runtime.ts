@@ -30,7 +30,20 @@ import { sealAll } from '../background/seal.ts'
 import { createLocationCheck } from '../installation/location-check.ts'
 import { graceMsOf } from '../../model/direct/table.ts'
 
+/** The watchers of the data folder's backends, which delete its expired cloud machines. */
+export interface Watchers {
+  /** Called before a create's provider call, once its claim is written. Never throws. */
+  start(runtime: DirectRuntime, backend: string): Promise<void>
+  /** This caller's credentials have reached the backend's account. */
+  noteReached(backend: string): void
+  /** It lives, and its last pass did not fail. */
+  isWorking(backend: string): boolean
+  /** It was just restarted, and the user was promised time to keep its machines. */
+  isResting(backend: string): boolean
+}
+
 export interface RuntimeOptions {
+  watchers: Watchers
   claims: ClaimStore
   /** The name for events and audit records. Access to the data folder grants every permission. */
   user: string
@@ -41,7 +54,7 @@ export interface RuntimeOptions {
   isCi: boolean
 }
 
-export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot' | 'guard'> {
+export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot' | 'guard' | 'watchers'> {
   context: EngineContext
   self: Self
   actor: Actor
@@ -77,7 +90,7 @@ const asDirect =
 /** @param engine must never be started: its pipelines would work on leases without locking their claims */
 export const openRuntime = async (
   { context: base, self }: Engine,
-  { claims, user, repoRoot, guard, isCi }: RuntimeOptions,
+  { claims, user, repoRoot, guard, isCi, watchers }: RuntimeOptions,
 ): Promise<DirectRuntime> => {
   const guardGraceMs = (leaseId: string): number => {
     const read = claims.read(leaseId)
@@ -97,6 +110,7 @@ export const openRuntime = async (
     claims,
     repoRoot,
     guard,
+    watchers,
     actor: { name: user, role: 'admin', project: null, onlyLease: null },
     provision: provisionPipeline(context, upkeep, asDirect(guard, claims)),
     remove: removePipeline({ ...context, direct: true }),
@@ -143,3 +157,9 @@ export const timeOf = async ({ context: { store } }: DirectRuntime): Promise<Dir
   recorded: await store.now(),
   wall: await store.read((session) => wallTime(session, Date.now())),
 })
+
+/** Whether a working watcher deletes the lease's machine once it has expired. */
+export const hasWatcher = ({ claims, watchers }: DirectRuntime, { id, backend }: { id: string; backend: string }): boolean => {
+  const read = claims.read(id)
+  return read.kind === 'claim' && notesOf(read.claim).watched === 'true' && watchers.isWorking(backend)
+}

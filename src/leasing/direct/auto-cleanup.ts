@@ -1,11 +1,9 @@
 /** Runs automatic cleanup in a process of its own, so that a slow Engine can neither delay the caller's exit nor change its result. */
 import { spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
-import { fileURLToPath } from 'node:url'
-import type { Environment } from '../../box/context.ts'
 import { counted } from '../../lib/counted.ts'
-import { packageFile } from '../../lib/package.ts'
 import type { CleanupRow } from '../../model/direct/cleanup.ts'
+import type { Launch } from './unattended.ts'
 
 const exitDelayMs = 1800
 
@@ -23,22 +21,13 @@ const summaryOf = (rows: readonly CleanupRow[]): string => {
 export interface Cleaning {
   leaseIDs: readonly string[]
   graceMs: number
-  data: string
-  environment: Environment
+  launch: Launch
 }
 
 /** @returns a function for the caller's end. It waits briefly, and gives the line to print, which may be empty */
-export const startCleaning = ({ leaseIDs, graceMs, data, environment }: Cleaning): (() => Promise<string>) => {
-  const words = [fileURLToPath(packageFile('bin/leasehold')), 'cleanup', '--url', 'none', '--data', data, '--due', leaseIDs.join()]
-  // These two may be relative to the caller's folder, and the backends are in the database.
-  const unset = { LEASEHOLD_CONFIG: undefined, LEASEHOLD_PROVIDER_PACKAGES: undefined }
-  const env = {
-    PATH: process.env['PATH'],
-    ...environment,
-    ...unset,
-    LEASEHOLD_NODE: process.execPath,
-    LEASEHOLD_AUTO_CLEANUP: `${Math.max(1, Math.floor(graceMs / 1000))}s`,
-  }
+export const startCleaning = ({ leaseIDs, graceMs, launch }: Cleaning): (() => Promise<string>) => {
+  const words = [launch.launcher, ...launch.words, '--due', leaseIDs.join()]
+  const env = { ...launch.environment, LEASEHOLD_AUTO_CLEANUP: `${Math.max(1, Math.floor(graceMs / 1000))}s` }
   const child = spawn('/bin/sh', words, { cwd: '/', env, detached: true, stdio: ['ignore', 'pipe', 'ignore'] })
   const output = child.stdout as Socket
   child.unref()

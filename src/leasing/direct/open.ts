@@ -29,7 +29,7 @@ import { startCleaning } from './auto-cleanup.ts'
 import { directClient } from './client.ts'
 import { loadProviders } from '../../providers/registry.ts'
 import type { Caller } from '../caller.ts'
-import type { DirectSession } from './types.ts'
+import type { DirectSession, OpenOptions } from './types.ts'
 import { ApiError, ClientError, messageOf } from '../../client/errors.ts'
 import { readRateSettings } from '../settings/rates.ts'
 import { packageVersion } from '../../lib/package.ts'
@@ -39,6 +39,9 @@ import { moveFloors } from '../../engine/direct/floor.ts'
 import { endlessHoldText, endlessMs, floorOf, unwrittenText } from '../../model/direct/floor.ts'
 import { isCi } from '../settings/load.ts'
 import { notesOf } from '../../model/direct/auto-cleanup.ts'
+import { proofMs } from '../release.ts'
+import { type Launch, launchOf } from './unattended.ts'
+import { createWatching } from './watchers.ts'
 
 const userName = (): string => {
   try {
@@ -58,11 +61,9 @@ const openDatabase = async (folder: string, origin: string) => {
   }
 }
 
-/**
- * The command closes it when it ends.
- * @param purpose unless it is a `dry-run`, the command first does what earlier ones had to leave
- */
-export const openDirect = async (caller: Caller, settings: Settings, purpose: 'work' | 'dry-run' = 'work'): Promise<DirectSession> => {
+/** The command closes it when it ends. */
+export const openDirect = async (caller: Caller, settings: Settings, options: OpenOptions = {}): Promise<DirectSession> => {
+  const { purpose = 'work', config } = options
   const data = settings.data.value
   const folder = join(data, 'direct')
   const rates = readRateSettings(caller.io.environment)
@@ -95,7 +96,10 @@ export const openDirect = async (caller: Caller, settings: Settings, purpose: 'w
     watchClocks: false,
     queueFolder: join(folder, 'queue'),
   })
+  const launch = (): Launch => launchOf(caller.io, data, config)
+  const watchers = createWatching(caller, settings, launch)
   const runtime = await openRuntime(engine, {
+    watchers,
     claims: openClaims(data),
     user: userName(),
     repoRoot: repositoryRoot(caller.io.folder),
@@ -108,8 +112,12 @@ export const openDirect = async (caller: Caller, settings: Settings, purpose: 'w
     await Promise.allSettled(inFlight)
     await runtime.close()
   })
-  const problems = purpose === 'work' ? await moveFloors(runtime, 'skip') : []
-  for (const problem of problems) if (problem.kind === 'unwritten') caller.warn(unwrittenText(problem))
+  if (purpose === 'work' || purpose === 'cleanup')
+    for (const problem of await moveFloors(runtime, 'skip')) if (problem.kind === 'unwritten') caller.warn(unwrittenText(problem))
+  if (purpose === 'work' || purpose === 'dry-run')
+    for (const { message, remedy } of await watchers.failures(runtime)) caller.warn(`${message}; ${remedy}`)
+  if (purpose === 'work') await watchers.tend(runtime, 'start')
+  if (purpose !== 'dry-run') caller.atEnd.push(() => watchers.tend(runtime, purpose === 'unattended' ? 'leave' : 'start'))
   /** The leases that this caller has created or run a command in. */
   const used = new Set<string>()
   caller.atEnd.push(async () => {
@@ -135,7 +143,7 @@ export const openDirect = async (caller: Caller, settings: Settings, purpose: 'w
   }
   /** A recorded removal is due at once, whatever the grace period. */
   const finishInBackground = (leaseID: string): void => {
-    startCleaning({ leaseIDs: [leaseID], graceMs: 0, data, environment: caller.io.environment })
+    startCleaning({ leaseIDs: [leaseID], graceMs: 0, launch: launch() })
   }
   return {
     settings,
@@ -155,15 +163,15 @@ export const openDirect = async (caller: Caller, settings: Settings, purpose: 'w
       },
       cleanup: (input) => answer(cleanupDirect(runtime, input)),
       cleanupOverdue: (input, graceMs) => answer(cleanupOverdue(runtime, input, graceMs)),
-      async cleanBeside(request, options, say) {
+      async cleanBeside(request, due, say) {
         try {
           deleteExpiredBackups(backupsIn(data))
         } catch {
           // A typed cleanup reports the cause.
         }
-        const leaseIDs = await answer(takeDue(runtime, request, options))
+        const leaseIDs = await answer(takeDue(runtime, request, due))
         if (leaseIDs.length === 0) return
-        const finish = startCleaning({ leaseIDs, graceMs: options.graceMs, data, environment: caller.io.environment })
+        const finish = startCleaning({ leaseIDs, graceMs: due.graceMs, launch: launch() })
         cleanings.push(async () => {
           const line = await finish()
           if (line !== '') say(line)
@@ -171,15 +179,20 @@ export const openDirect = async (caller: Caller, settings: Settings, purpose: 'w
       },
       machines: () => answer(directMachines(runtime)),
       markReported: (leaseID) => answer(markReported(runtime, leaseID)),
-      cleanDue: (leaseIDs, graceMs) => answer(cleanDue(runtime, leaseIDs, graceMs)),
+      cleanDue: (leaseIDs, graceMs) => answer(cleanDue(runtime, leaseIDs, graceMs, { mode: 'delete', waitMs: proofMs })),
+      watch: (backend, bootedAt) => answer(watchers.pass(runtime, backend, bootedAt)),
+      whyUnwatched: () => watchers.whyNone(),
       expiredBoxes: (graceMs, cleaned) => answer(expiredBoxes(runtime, graceMs, cleaned)),
-      wake: (leaseID, wanted, options) => answer(wakeExisting(runtime, leaseID, wanted, options)),
+      wake: (leaseID, wanted, named) => answer(wakeExisting(runtime, leaseID, wanted, named)),
       async explain(key, graceMs) {
         const { explainDirect } = await import('../../engine/direct/explain.ts')
         return answer(explainDirect(runtime, key, graceMs))
       },
       dataEnd: (leaseID) => answer(dataEndDirect(runtime, leaseID)),
-      doctor: (provider) => answer(doctorDirect(runtime, provider)),
+      async doctor(provider) {
+        const unattended = [...(await watchers.failures(runtime)), ...watchers.timerChecks()]
+        return [...(await answer(doctorDirect(runtime, provider))), ...unattended]
+      },
       evidence: (leaseID, provider) => answer(adoptionEvidence(runtime, leaseID, provider)),
       adopt: (shown) => answer(adoptDirect(runtime, shown)),
     },

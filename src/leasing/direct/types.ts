@@ -36,6 +36,10 @@ export interface Direct {
   markReported(leaseID: string): Promise<void>
   /** The work of `cleanBeside`, in its own process. */
   cleanDue(leaseIDs: readonly string[], graceMs: number): Promise<CleanupRow[]>
+  /** One pass of a backend's watcher. @param bootedAt by the watcher's clock when it started, in ms */
+  watch(backend: string, bootedAt: number): Promise<void>
+  /** Why this caller starts no watcher; null if it does. */
+  whyUnwatched(): string | null
   /** @param cleaned a backend that `cleanBeside` was called for */
   expiredBoxes(graceMs: number | null, cleaned?: string): Promise<ExpiredBoxes>
   /** Renews a work tree's expired box. */
@@ -53,4 +57,14 @@ export interface DirectSession {
   settings: Settings
   client: Client
   direct: Direct
+}
+
+export interface OpenOptions {
+  /**
+   * `work` first retries what earlier commands left, and restarts dead watchers. A typed `cleanup` restarts them at its end, and an
+   * `unattended` one never. A `dry-run` changes nothing. Default: `work`.
+   */
+  purpose?: 'work' | 'cleanup' | 'unattended' | 'dry-run' | undefined
+  /** The value of `--config`. */
+  config?: string | undefined
 }

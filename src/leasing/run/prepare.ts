@@ -94,20 +94,20 @@ export const prepare = async (
  * A renewal has usually marked an existing box. The claim shows whether another run has ended since, and left it idle. A cloud's machine
  * waits for the sync, because a client that dies leaves it the long grace period, which is billed.
  */
-const markRunning = async (handle: LeaseHandle, preparing: Promise<unknown>): Promise<void> => {
+const markRunning = async (handle: LeaseHandle, preparing: Promise<unknown>, { download, sync }: RunOptions): Promise<void> => {
   if (handle.origin === 'attached' || !handle.holder.direct) return
   if (!keepsFiles(handle.lease)) await preparing
   else {
     const read = handle.holder.claims.read(handle.lease.id)
     if (read.kind === 'claim' && notesOf(read.claim).boxState === 'running') return
   }
-  await handle.mark('running')
+  await handle.mark('running', { expectsResults: Boolean(download ?? sync?.back) })
 }
 
 /** Also tells a box that guards itself that a command is running. */
 export const prepareAttached = async (handle: LeaseHandle, connection: Connection, options: RunOptions): Promise<Prepared> => {
   const preparing = prepare(handle, connection, options)
-  const [, marked] = await Promise.allSettled([preparing, markRunning(handle, preparing)])
+  const [, marked] = await Promise.allSettled([preparing, markRunning(handle, preparing, options)])
   const prepared = await preparing
   if (marked.status === 'fulfilled') return prepared
   prepared.tree?.abandon()

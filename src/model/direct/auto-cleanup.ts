@@ -5,6 +5,8 @@ import { changesSomething, type CleanupRow, type CleanupVerdict, verdictOf } fro
 import { graceMsOf, ruleOf } from './table.ts'
 import { storedWait, type WaitNotes } from './wait.ts'
 import { type FloorNotes, floorOf } from './floor.ts'
+import { firesWithinMs } from '../keeping/backstop.ts'
+import { keepsFiles } from '../lease/stopped.ts'
 
 /** Kept among the labels of a claim, where earlier versions pass them on. Times are in ms. */
 export interface ClaimNotes extends WaitNotes, FloorNotes {
@@ -14,6 +16,8 @@ export interface ClaimNotes extends WaitNotes, FloorNotes {
   unsavedAt: string
   /** When automatic cleanup last took it on. */
   triedAt: string
+  /** Set by the create of a cloud machine or pod; `false` if `autoCleanup` was off. Adopted ones and those of 0.9 lack it. */
+  watched: 'true' | 'false'
 }
 
 export const notesOf = ({ labels }: Claim): Partial<ClaimNotes> => labels
@@ -40,15 +44,31 @@ export interface DueFacts {
 export const dueAt = ({ claim, expiredAt, isBeingDeleted, stays }: DueFacts, deleter: 'cleanup' | 'automatic'): number =>
   isBeingDeleted ? 0 : Math.max(expiredAt, staysUntil(isReady(claim) ? deleter : 'cleanup', stays))
 
+/** When a cleanup first saw this expiry; null if none has. */
+export const seenAt = ({ claim, expiredAt }: Pick<DueFacts, 'claim' | 'expiredAt'>): number | null => {
+  const reportedAt = Number(notesOf(claim).reportedAt ?? -Infinity)
+  return reportedAt >= expiredAt ? reportedAt : null
+}
+
+/** When an unattended cleanup has work with the box. It starts a machine's wait for its results once a guard has had time to act. */
+export const passAt = (facts: DueFacts): number => {
+  const startsWait = facts.stays.some(({ reason }) => reason === 'results') && seenAt(facts) === null && !facts.isBeingDeleted
+  return startsWait ? dueAt(facts, 'cleanup') + firesWithinMs : dueAt(facts, 'automatic')
+}
+
+const isCleanedAutomatically = ({ claim, isBeingDeleted }: DueFacts): boolean => {
+  if (!keepsFiles(claim)) return notesOf(claim).watched === 'true'
+  const wait = storedWait(notesOf(claim))
+  return wait.kind === 'timed' || (wait.kind === 'off' && (isBeingDeleted || !isReady(claim)))
+}
+
 /** Null if automatic cleanup leaves the box. */
 export const automaticAt = (facts: DueFacts): number | null => {
-  const { claim, isBeingDeleted } = facts
-  const wait = storedWait(notesOf(claim))
-  const isUnfinished = isBeingDeleted || !isReady(claim)
-  if (wait.kind === 'none' || (wait.kind === 'off' && !isUnfinished)) return null
   const at = dueAt(facts, 'automatic')
-  return at === Infinity ? null : at
+  return isCleanedAutomatically(facts) && at !== Infinity ? at : null
 }
+
+export const isDueAutomatically = (facts: DueFacts, nowMs: number): boolean => isCleanedAutomatically(facts) && passAt(facts) <= nowMs
 
 /** After its idle timeout, a box whose client died during a command can be used until its grace period or its TTL ends. */
 export const isInGrace = (claim: Claim, lease: { expiresAt: number; ttlEndsAt: number }, nowMs: number): boolean => {
@@ -61,7 +81,7 @@ export const isInGrace = (claim: Claim, lease: { expiresAt: number; ttlEndsAt: n
 export const wasJustTried = (claim: Claim, graceMs: number, nowMs: number): boolean =>
   nowMs < Number(notesOf(claim).triedAt ?? 0) + Math.min(graceMs, longestRetryMs)
 
-/** Narrows a verdict of `cleanup`: nothing is deleted for its expiry while it still runs. */
+/** Narrows a verdict of `cleanup`: no Docker or process box is deleted for its expiry while it still runs. */
 export const onlyIfStopped = <V extends CleanupVerdict & Partial<Pick<CleanupRow, 'guard'>>>(verdict: V): V => {
   const isUnfinished = verdict.reason === 'create_interrupted' || verdict.reason === 'removal_unfinished'
   const mayRun = verdict.reason !== 'gone' && verdict.guard?.kind !== 'ended'

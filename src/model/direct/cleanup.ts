@@ -15,6 +15,8 @@ import { decideDirect, directReasons, graceMsOf } from './table.ts'
 import type { GuardState } from './guard-files.ts'
 import { isNearExpiry, keepsOrphanExplicitly } from '../reports/disposition.ts'
 import { withCause } from '../removal/steps.ts'
+import { amountText } from '../cost.ts'
+import type { Price } from '../wire/index.ts'
 
 /**
  * `forget`: the box is gone, so its claim and anything else created for it are deleted. `report`: nothing is done, and it needs manual
@@ -60,6 +62,8 @@ export interface CleanupVerdict {
   why: string
   /** Of an expired box without a claim: the guessed label that keeps it, if that needs review. */
   guessedLabel?: string
+  /** The ISO time until which an expired cloud machine stays for its results. */
+  waitsUntil?: string
 }
 
 export const verdictOf = (reason: CleanupReason, detail?: string): CleanupVerdict => {
@@ -95,7 +99,7 @@ const decideRemains = (labels: Readonly<Record<string, string>> | null, creating
   return nowMs > Number(labels?.['created_at']) * 1000 + creatingMs ? verdictOf('remains') : verdictOf('not_expired')
 }
 
-/** The wait that a Docker box has in its labels. The state `expired` means that its TTL has ended a command, which adds the grace period. */
+/** The wait that a box has in its labels. The state `expired` means that its TTL has ended a command, which adds the grace period. */
 const labelledStay = (labels: Readonly<Record<string, string>>, nowMs: number): Stay | null => {
   const { state = '', expires_at: expiry, [waitKey]: seconds } = labels
   if (seconds === undefined) return null
@@ -105,8 +109,11 @@ const labelledStay = (labels: Readonly<Record<string, string>>, nowMs: number): 
 }
 
 /** Continues "The box ...". */
-export const waitText = ({ reason, until }: Stay): string =>
-  reason === 'waiting' ? `waits until ${iso(until)}` : `${stayReasons[reason]}, and waits until ${iso(until)}`
+export const waitText = ({ reason, until, guardAt }: Stay): string => {
+  if (reason === 'waiting') return `waits until ${iso(until)}`
+  const guard = guardAt === undefined ? '' : `, but its guard destroys it and its files as of ${iso(guardAt)}`
+  return `${stayReasons[reason]}, and waits until ${iso(until)}${guard}`
+}
 
 /** For a dry run: adds the wait that a typed `cleanup` would cut short. */
 export const withIgnoredWait = <V extends CleanupVerdict>(verdict: V, stay: Stay | null): V =>
@@ -151,7 +158,7 @@ export const decideUnclaimed = (group: UnclaimedGroup, nowMs: number): CleanupVe
 
 /** What a fresh read of a lease's box shows. */
 export type BoxRead =
-  | { kind: 'present'; labels: Record<string, string> | null; guard: GuardState | null }
+  | { kind: 'present'; labels: Record<string, string> | null; guard: GuardState | null; isGoing?: boolean }
   /** `cause` is missing if it is unknown. */
   | { kind: 'absent'; proof: string; cause?: string }
   /** Its machine was gone when it was adopted. */
@@ -184,10 +191,17 @@ const verdictOfStay = (stay: Stay, { leaseID }: Claim): CleanupVerdict => {
   if (stay.reason === 'in_use') return verdictOf('busy', 'a "leasehold run" on this machine is still running a command in it')
   if (stay.reason === 'open') return verdictOf('busy', 'a program on this machine has it open')
   if (stay.reason === 'unsaved_results') return verdictOf('unsaved', stop)
+  if (stay.reason === 'results')
+    return { ...verdictOf('waiting'), why: `it has expired, but ${waitText(stay)}`, waitsUntil: iso(stay.until) }
   return { ...verdictOf('waiting'), why: `it has expired, but ${waitText(stay)}; ${stop}` }
 }
 
-const byLabels = ({ labels, guard }: BoxRead & { kind: 'present' }, { claim, isKept, stay, nowMs }: CleanupFacts): CleanupVerdict => {
+/** A stopped VM keeps its disk, but a stopped pod has lost its files. */
+const hasFiles = ({ guard, isGoing }: BoxRead & { kind: 'present' }, { provider }: Claim): boolean =>
+  isGoing !== true && !(provider === 'kubernetes' && guard?.kind === 'ended')
+
+const byLabels = (sight: BoxRead & { kind: 'present' }, { claim, isKept, stay, nowMs }: CleanupFacts): CleanupVerdict => {
+  const { labels, guard } = sight
   const decision = decideExpiry({ labels, guard, isKept }, nowMs)
   // The creating command keeps the lock until the claim is ready. This process has the lock, so that command has exited without handing out
   // the box. The exception is `running`, which no create writes: then the claim is outdated, or the box was adopted elsewhere.
@@ -196,7 +210,8 @@ const byLabels = ({ labels, guard }: BoxRead & { kind: 'present' }, { claim, isK
   if (labels === null || decision.action === 'skip') return decision
   const wrong = whyNotLabelled(labels, claim)
   if (wrong !== null) return verdictOf('not_ours', wrong)
-  if (stay !== null) return verdictOfStay(stay, claim)
+  const stays = stay !== null && (stay.reason !== 'results' || hasFiles(sight, claim))
+  if (stays) return verdictOfStay(guard?.kind === 'armed' ? stay : { ...stay, guardAt: undefined }, claim)
   return verdictOf(decision.reason, `state=${labels['state'] ?? ''}, expires_at=${labels['expires_at'] ?? ''}`)
 }
 
@@ -234,8 +249,6 @@ export interface CleanupRow extends CleanupVerdict {
   adopted?: true
   /** It has no claim here, and a hold or freeze of another data folder has removed its deadline. */
   heldElsewhere?: true
-  /** With `--overdue`: the ISO time until which an expired cloud machine stays for its results. */
-  waitsUntil?: string
 }
 
 export interface CleanupReport {
@@ -246,4 +259,14 @@ export interface CleanupReport {
   problems: string[]
   /** How many unclaimed boxes have expired and were left because `--adopt-expired` was not given. Missing: none. */
   expiredUnclaimed?: number
+}
+
+/** The rows that `cleanup --overdue` prints. */
+export const isNoteworthy = ({ action, reason, waitsUntil }: CleanupRow): boolean =>
+  waitsUntil !== undefined || reason === 'held' || (action !== 'skip' && reason !== 'unclaimed')
+
+/** Adds the price of a machine that waits for its results, and the way to keep it. */
+export const withWaitAdvice = <V extends CleanupVerdict>(verdict: V, price: Price | null, stop: string): V => {
+  const cost = price === null ? 'at an unknown price' : `at up to ${amountText({ ...price, amount: price.perHour }, 'hourly')}/h`
+  return { ...verdict, why: `${verdict.why}; it is billed meanwhile, ${cost}; "${stop} --retain" keeps it longer` }
 }

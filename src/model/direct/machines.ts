@@ -1,7 +1,7 @@
 /** The cloud machines and pods of direct mode in `status`, and their items in its review queue. */
 import type { Disposition } from '../reports/disposition.ts'
 import type { Price, ReviewItemView, ReviewQueueView } from '../wire/index.ts'
-import { stopCommand, timerAdvice } from './overdue.ts'
+import { stopCommand } from './overdue.ts'
 
 export interface DirectMachineView {
   leaseID: string
@@ -21,32 +21,30 @@ export interface DirectMachineView {
   error: string | null
   /** It has a detached command's output or unsaved results, which a deletion would lose. */
   hasResults: boolean
+  /** Until when its results are safe: its guard's time if that destroys them. Null without results, or if it is kept or held. */
+  resultsUntil: string | null
   /** `stop` needs `--reclaim` for it. */
   isClaimedElsewhere: boolean
 }
 
 export const directLimitText = `boxes that were leased from another data folder or computer; "leasehold cleanup --dry-run" lists the accounts' boxes`
 
-const commandOf = (machine: DirectMachineView, now: number): string => {
+const commandOf = (machine: DirectMachineView): string => {
   if (machine.state === 'held') return `leasehold explain ${machine.leaseID}`
-  // Unlike a cleanup, a plain `stop` would delete unsaved results.
-  if (machine.state === 'expired' && now < Date.parse(machine.cleanupAt))
-    return `${stopCommand([machine])}${machine.hasResults ? ' --retain' : ''}`
-  // Without --provider, it would also delete the local boxes that still wait.
-  return `leasehold cleanup --provider ${machine.provider}`
+  // A plain `stop` would delete the results.
+  return `${stopCommand([machine])}${machine.state === 'expired' && machine.hasResults ? ' --retain' : ''}`
 }
 
 const messageOf = (machine: DirectMachineView, directFlag: string): string => {
-  const { slug, backend, state, error, hasResults } = machine
+  const { slug, backend, state, error, resultsUntil } = machine
   const subject = `${slug} on backend ${backend}`
   if (state === 'held') return `${subject} has been kept for over a day by a hold or freeze without an end, and is billed without limit.`
   if (state !== 'expired')
     return `The deletion of ${subject} ${state === 'deleting' ? 'is not verified' : 'failed'}, so it may be billed${error === null ? '' : `: ${error}`}`
   const expired = `${subject} has expired, and its machine, disk or key may be billed.`
   const retain = `${stopCommand([machine])} --retain${directFlag}`
-  return hasResults
-    ? `${expired} It has results that were not collected: to copy them first, run "${retain}", then "leasehold cp".`
-    : `${expired} ${timerAdvice}.`
+  if (resultsUntil === null) return expired
+  return `${expired} Its uncollected results can be deleted as of ${resultsUntil}: to copy them first, run "${retain}", then "leasehold cp".`
 }
 
 /**
@@ -67,7 +65,7 @@ export const withDirectItems = (
     resources: 1,
     since: machine.endsAt,
     ageSeconds: Math.max(0, Math.floor((now - Date.parse(machine.endsAt)) / 1000)),
-    command: `${commandOf(machine, now)}${directFlag}`,
+    command: `${commandOf(machine)}${directFlag}`,
   }))
   const items = [...queue.items, ...added].toSorted((a, b) => b.ageSeconds - a.ageSeconds)
   return {

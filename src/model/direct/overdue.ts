@@ -1,6 +1,5 @@
 /** The expired boxes of a data folder, and the command that deletes only those whose reasons to stay have ended. */
 import type { Stay } from '../lease/stay.ts'
-import { keepsFiles } from '../lease/stopped.ts'
 
 export interface ExpiredBox {
   leaseID: string
@@ -24,11 +23,6 @@ export const stopCommand = (boxes: readonly Named[]): string => {
   return `leasehold stop ${boxes.map(({ leaseID }) => leaseID).join(' ')}${reclaim}`
 }
 
-export const timerAdvice = 'To delete expired machines on a schedule, run "leasehold init --timer"'
-
-/** Automatic cleanup leaves cloud machines and pods, so a warning about one names the timer. */
-export const needsTimer = ({ overdue }: ExpiredBoxes): boolean => !overdue.every(keepsFiles)
-
-/** `cleanup` would also delete the boxes that still wait. */
+/** `cleanup` could also delete the boxes that still wait. */
 export const overdueCommand = ({ overdue, waiting }: ExpiredBoxes): string =>
   waiting.length > 0 ? stopCommand(overdue) : 'leasehold cleanup'

@@ -60,7 +60,7 @@ interface ExpiredBox {
   hasStopped: boolean
   isBlocked: boolean
   keepsFiles: boolean
-  /** It has unread output, or results that an earlier run did not save. The caller may have come to fetch them. */
+  /** By `hasResults`. The caller may have come to fetch them. */
   hasUncollected: boolean
 }
 

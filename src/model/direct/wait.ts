@@ -16,7 +16,7 @@ export interface WaitNotes {
   wakeMs?: string
   /** When its reuse name moved to a new box. */
   replacedAt?: string
-  /** When a command first reported it, after its expiry, as replaced or as having unsaved edits. */
+  /** When a command first reported it, after its expiry, as replaced or as having unsaved results. */
   reportedAt?: string
 }
 
@@ -66,8 +66,9 @@ export const waitsOf = (notes: WaitNotes, { expiredAt, graceMs = 0, ...box }: Wa
   if (wait.kind === 'none') return undefined
   const reports = [notes.replacedAt, notes.reportedAt].filter((at) => at !== undefined).map(Number)
   const since = Math.max(expiredAt, ...reports)
-  if (wait.kind === 'off') return { since, waitMs: isOfWorkTree(box) ? weekMs : 0 }
-  return { since, waitMs: Math.max(wait.ms, graceMs) }
+  const kind = isOfWorkTree(box) ? 'work-tree' : 'ordinary'
+  if (wait.kind === 'off') return { kind, since, waitMs: isOfWorkTree(box) ? weekMs : 0 }
+  return { kind, since, waitMs: Math.max(wait.ms, graceMs) }
 }
 
 /** An active or ended hold. Times are in ms. */

@@ -2,13 +2,14 @@
 import { iso } from '../../lib/iso-time.ts'
 import { notesOf } from '../direct/auto-cleanup.ts'
 import { storedWait } from '../direct/wait.ts'
-import { changesSomething, decideCleanup, type CleanupFacts } from '../direct/cleanup.ts'
+import { changesSomething, decideCleanup, type CleanupFacts, waitText } from '../direct/cleanup.ts'
 import { directDeadlineMs, directLifetimeSeconds } from '../direct/lifetime.ts'
 import { decideEndAtTtl } from '../direct/touch.ts'
 import { firesWithinMs } from '../keeping/backstop.ts'
 import { type Stay, stayFor, staysUntil } from '../lease/stay.ts'
 import type { Cause, Outlook } from './forecast.ts'
 import { step, stopStep, type Step } from './next-step.ts'
+import { endlessMs } from '../direct/floor.ts'
 
 export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 'sight' | 'isKept' | 'nowMs'> {
   /** What ending the machine does to its files. */
@@ -36,6 +37,7 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   wakes: boolean
   /** By `automaticAt`; null if automatic cleanup leaves this box. */
   autoCleanupAt: number | null
+  hasWatcher?: boolean
   /** The `autoCleanup` of the command that asks; null if it is off. */
   graceMs: number | null
 }
@@ -81,7 +83,13 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   const { claim, sight, autoCleanupAt, reasons, nowMs: now } = facts
   const id = claim.leaseID
   const decideAt = (nowMs: number) =>
-    decideCleanup({ ...facts, nowMs, stay: stayFor('cleanup', reasons, nowMs), listingGap: null, blockedBy: null })
+    decideCleanup({
+      ...facts,
+      nowMs,
+      stay: stayFor(facts.keepsFiles ? 'cleanup' : 'automatic', reasons, nowMs),
+      listingGap: null,
+      blockedBy: null,
+    })
   const [present, eventual] = [decideAt(now), decideAt(Number.MAX_SAFE_INTEGER)]
   const guard = guardCauses(facts)
   const notes = guardNotes(facts)
@@ -100,11 +108,13 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   // The table counts whole seconds, and says `delete` from the one after the deadline.
   const expiredAt = (directDeadlineMs(box?.labels ?? {}) ?? 0) + 1000
   const attached = attachedCause(facts)
-  const dueAt = changesSomething(present) && !attached ? now : Math.max(now, attached?.dueAt ?? expiredAt, staysUntil('cleanup', reasons))
+  const waitEnd = staysUntil(facts.keepsFiles || box === null ? 'cleanup' : 'automatic', reasons)
+  const dueAt = changesSomething(present) && !attached ? now : Math.max(now, attached?.dueAt ?? expiredAt, waitEnd)
   const hasStopped = box?.guard?.kind === 'ended'
   // Automatic cleanup deletes no box for its expiry while that box runs.
-  const willStop = hasStopped || guard.length > 0 || box === null || eventual.reason === 'removal_unfinished'
-  const automatic: Cause[] = autoCleanupAt !== null && willStop ? [{ condition: 'next-box', dueAt: Math.max(autoCleanupAt, dueAt) }] : []
+  const willStop = !facts.keepsFiles || hasStopped || guard.length > 0 || box === null || eventual.reason === 'removal_unfinished'
+  const condition = facts.hasWatcher ? 'watcher-lives' : 'next-box'
+  const automatic: Cause[] = autoCleanupAt !== null && willStop ? [{ condition, dueAt: Math.max(autoCleanupAt, dueAt) }] : []
   const wakes = facts.wakes && facts.removal === 'none' && box !== null && (facts.canStart || !hasStopped)
   const wake = wakes ? [step('warmup --reuse .', 'start it again, from its work tree and branch, with its options')] : []
   const next: Step[] = [
@@ -126,6 +136,9 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   if (automatic.length > 0 && wait.kind === 'timed' && (facts.graceMs ?? Infinity) > wait.ms)
     notes.push('The box was leased with a shorter autoCleanup than is set here, and commands without your setting apply that one.')
   if (facts.removal === 'none') notes.push(...reasons.flatMap(({ reason, until }) => (until > now && reasonNotes[reason]) || []))
+  const results = reasons.find(({ reason, until }) => reason === 'results' && until > now)
+  if (results && box && facts.removal === 'none' && results.until < endlessMs)
+    notes.push(`It ${waitText({ ...results, guardAt: guard[0]?.onlyStops === false ? guard[0].dueAt : undefined })}.`)
   if (facts.isOpen) notes.push('A program has the box open, and no cleanup deletes it until that program closes it.')
   if (attached && !attached.onlyStops) return { causes: [attached], notes, next }
   return { causes: [...(attached ? [attached] : guard), { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }

@@ -75,6 +75,8 @@ const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
     `${end.dueAt > now ? 'will be' : 'has expired, and is'} ${ended(end)} by its guard ${end.dueAt > now ? 'at' : 'as of'} ${iso(end.dueAt)}`,
   'next-box': ({ dueAt }, now) =>
     `will be deleted by automatic cleanup${dueAt > now ? ` at ${iso(dueAt)} at the earliest` : ''}, when a command next asks its backend for a box`,
+  'watcher-lives': ({ dueAt }, now) =>
+    `will be deleted by its backend's watcher ${dueAt > now ? `at ${iso(dueAt)}` : 'soon'}, if this computer is on`,
   'cleanup-run': ({ dueAt }, now) => `will be deleted if you run "leasehold cleanup"${dueAt > now ? ` at ${iso(dueAt)} or later` : ''}`,
 }
 

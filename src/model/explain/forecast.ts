@@ -60,6 +60,7 @@ export const enders = {
   'coordinator-down': 'backstop',
   'box-expired': 'guard',
   'next-box': 'auto-cleanup',
+  'watcher-lives': 'auto-cleanup',
   'cleanup-run': 'cleanup',
 } as const satisfies Record<string, string> & Record<FleetRemovalCause, 'fleet'>
 export type Condition = keyof typeof enders
@@ -298,6 +299,7 @@ const scheduledConditions: ReadonlySet<Condition> = new Set([
   'still-running',
   'block-ended',
   'box-expired',
+  'watcher-lives',
 ])
 
 /** The first deletion that has a time and depends on no person or repair. */

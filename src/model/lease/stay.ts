@@ -14,23 +14,39 @@ export const stayReasons = {
   other_branch: 'has a detached command that is running or unread',
   unchecked: 'could not be checked for a detached command',
   output: 'has the output of a detached command',
+  results: 'has results that were not collected',
   waiting: 'is waiting after its expiry',
+  work_tree: "is a work tree's box",
+  after_hold: 'was held',
 } as const
 export type StayReason = keyof typeof stayReasons
 
 /** How long results and a work tree's stopped box are kept. */
 export const weekMs = 7 * 86_400_000
 
+/** How long an expired cloud machine with results waits, because it is billed meanwhile. */
+export const resultsWaitMs = 86_400_000
+
 /** By a command or a program that has this data folder. */
 export type Use = 'none' | 'command' | 'program'
 
-/** Only a direct Docker or process box has these, because it costs nothing while it is stopped. Times are in ms. */
+/** Of a direct Docker or process box, which costs nothing while it is stopped. Times are in ms. */
 export interface Waits {
+  kind: 'work-tree' | 'ordinary'
   /** Its expiry, or a later report of it as replaced or unsaved. */
   since: number
   waitMs: number
   /** The end of the last hold that lasted beyond the box's expiry or replacement. */
   holdEndsAt?: number | undefined
+}
+
+/** Of a direct cloud machine or pod, which waits only for its results. Times are in ms. */
+export interface MachineWaits {
+  kind: 'machine'
+  /** When a cleanup first saw its expiry, so that a computer that has slept does not delete results as it wakes. */
+  since: number
+  /** When its guard destroys its files, whatever it waits for. */
+  guardAt: number | undefined
 }
 
 export interface StayFacts {
@@ -44,19 +60,23 @@ export interface StayFacts {
   unsavedAt: readonly number[]
   /** One of the unsaved results is of a run that has ended, and `awaitsFetch`. */
   isAwaitingFetch: boolean
-  waits: Waits | undefined
+  waits: Waits | MachineWaits | undefined
 }
 
 export interface Stay {
   reason: StayReason
   /** In ms. `Infinity`: only a change of the facts ends it. `-Infinity`: it delays no cleanup. */
   until: number
+  guardAt?: number | undefined
 }
+
+/** Reading a job's log ends nothing, because the job's files may still be only in the box. */
+export const hasResults = ({ unsavedAt, detached }: Pick<StayFacts, 'unsavedAt' | 'detached'>): boolean =>
+  unsavedAt.length > 0 || detached !== 'none'
 
 /** The waiting rule. Unsaved results, a detached command's output and a box after its hold get at least a week. */
 const waitEnd = ({ since, waitMs, holdEndsAt }: Waits, { unsavedAt, detached }: Pick<StayFacts, 'unsavedAt' | 'detached'>): number => {
-  const hasResults = unsavedAt.length > 0 || detached !== 'none'
-  const end = Math.max(since, ...unsavedAt) + (hasResults ? Math.max(waitMs, weekMs) : waitMs)
+  const end = Math.max(since, ...unsavedAt) + (hasResults({ unsavedAt, detached }) ? Math.max(waitMs, weekMs) : waitMs)
   return holdEndsAt === undefined ? end : Math.max(end, holdEndsAt + weekMs)
 }
 
@@ -69,29 +89,35 @@ export const listStays = ({ isKept, use, detached, isUnreadOnOtherBranch, unsave
   if (use !== 'none') stays.push({ reason: use === 'command' ? 'in_use' : 'open', until: Infinity })
   if (isAwaitingFetch) stays.push({ reason: 'awaiting_fetch', until: Infinity })
   if (isUnreadOnOtherBranch) stays.push({ reason: 'other_branch', until: Infinity })
-  // This end is for a typed `cleanup`, which obeys no wait.
+  if (waits?.kind === 'machine') {
+    if (hasResults({ unsavedAt, detached })) stays.push({ reason: 'results', until: waits.since + resultsWaitMs, guardAt: waits.guardAt })
+    return stays
+  }
+  // This end is for a confirmed `cleanup`, which obeys no wait.
   if (unsavedAt.length > 0) stays.push({ reason: 'unsaved_results', until: waits ? Math.max(...unsavedAt) + weekMs : -Infinity })
   const until = waits ? waitEnd(waits, { unsavedAt, detached }) : -Infinity
   if (detached !== 'none') stays.push({ reason: detachedReasons[detached], until })
   if (waits) stays.push({ reason: 'waiting', until })
+  if (waits?.kind === 'work-tree') stays.push({ reason: 'work_tree', until })
+  if (waits?.holdEndsAt !== undefined) stays.push({ reason: 'after_hold', until })
   return stays
 }
 
 /**
  * The reasons that stop each deleter. `stop ID` and `release()` obey none, and `decideEnd` decides for the end of a run or a program.
- * The end of a lease on a coordinator, and of a cloud machine at its TTL, follows the lease's own rules.
+ * The end of a lease on a coordinator follows the lease's own rules.
  */
 const deleters = {
   /** `stop --reuse`, for the box that has the name. Its release refuses a box that is in use, under the claim's lock. */
   stop_named: ['awaiting_fetch', 'other_branch'],
   /** `stop --reuse .`, for the work tree's other boxes. */
   stop_tree: ['kept', 'in_use', 'open', 'unsaved_results', 'detached', 'unchecked'],
-  /** A typed `cleanup`, unless the user has declined its question. */
+  /** `cleanup`, for a box that a person's answer or `--yes` covers. */
   cleanup: ['kept', 'in_use', 'open', 'unsaved_results'],
-  /** Automatic cleanup. A box that it may delete is overdue. */
-  automatic: ['kept', 'in_use', 'open', 'unsaved_results', 'detached', 'output', 'waiting'],
-  /** `cleanup --overdue`, for a cloud machine that `cleanup` would delete. `waitForResults` gives it a day for these. */
-  scheduled: ['unsaved_results', 'detached'],
+  /** `cleanup` without a terminal or `--yes`. It shortens only the wait of an ordinary stopped box. */
+  unasked: ['kept', 'in_use', 'open', 'unsaved_results', 'detached', 'output', 'results', 'work_tree', 'after_hold'],
+  /** The next lease, the watcher, the timer, and `cleanup` after a declined question. A box that they may delete is overdue. */
+  automatic: ['kept', 'in_use', 'open', 'unsaved_results', 'detached', 'output', 'results', 'waiting'],
 } satisfies Record<string, StayReason[]>
 export type Deleter = keyof typeof deleters
 

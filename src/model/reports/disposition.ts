@@ -34,6 +34,8 @@ export interface DirectMachine {
   /** Since when only a hold or freeze without an end keeps it; null if none does. */
   endlesslyHeldSince?: number | null
   expiredAt: number
+  /** A working watcher deletes it next, and no results are at stake. */
+  isWatched?: boolean
   /** Null until its deletion is ordered. */
   deletion: { orderedAt: number; hasFailed: boolean } | null
   now: number
@@ -166,10 +168,11 @@ const byCode: Record<FindingCode, Rule<Finding>> = {
 }
 
 /** A guard or backstop is no deletion: it leaves disks and keys, and the records cannot show whether it fired. */
-const ofDirectMachine = ({ isKept, endlesslyHeldSince, expiredAt, deletion, now }: DirectMachine): Disposition => {
+const ofDirectMachine = ({ isKept, endlesslyHeldSince, expiredAt, isWatched, deletion, now }: DirectMachine): Disposition => {
   if (endlesslyHeldSince != null && now - endlesslyHeldSince >= reminderMs) return 'review'
   if (isKept) return 'kept'
-  if (deletion === null) return now < expiredAt ? 'in-use' : 'review'
+  if (deletion === null && now < expiredAt) return 'in-use'
+  if (deletion === null) return isWatched ? 'scheduled' : 'review'
   return !deletion.hasFailed && now - deletion.orderedAt < slowDeletionMs ? 'scheduled' : 'review'
 }
 

@@ -12,7 +12,8 @@ export interface ForecastEndView {
    * `retry-succeeds`, `refusal-ends`, `change-unseen`, `disks-wait-ends`, `wait-ends`, `if-found`, `conflict-ends`, `unchanged`,
    * `quarantine-ends`, `found-orphaned`, `within-limits`, `its-turn`, `fleet-surplus`, `fleet-old`, `fleet-outdated`,
    * `fleet-replaced`, `fleet-deleted`, `wipe-fails`, `host-idle`, `still-undeclared`, `prune-waits`, `prune-continues`,
-   * `still-running`, `block-ended`, `coordinator-down`, `box-expired`, `next-box`, `cleanup-run`. More may be added.
+   * `still-running`, `block-ended`, `coordinator-down`, `box-expired`, `next-box`, `watcher-lives`, `cleanup-run`. More may be
+   * added.
    */
   condition: string
   /** It does not begin before this time. Null: not until someone lifts a block. */

@@ -1,0 +1,203 @@
+/** The real executable and its watcher, on the fakes of Hetzner and Azure. */
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
+import { expect, it, onTestFinished } from 'vitest'
+import { bootedAt, watcherOf } from '../../src/leasing/direct/watcher.ts'
+import { listPids, processStat } from '../../src/lib/host.ts'
+import { openClaims } from '../../src/store/claims.ts'
+import { detachedRecord } from '../../src/store/detached.ts'
+import { boxAt } from '../cli/boxes/box.ts'
+import { startAzure } from '../support/azure/server.ts'
+import { addBackend } from '../support/guest/cloud.ts'
+import { refusal } from '../support/hetzner/fake.ts'
+import { isCreate, startHetzner } from '../support/hetzner/server.ts'
+import { tier } from '../support/tiers.ts'
+import { patience, until } from '../support/until.ts'
+import { wakeWatcher, watcherFolder } from '../support/watcher.ts'
+import { executable } from '../support/coordinator.ts'
+import { imitateMac } from './mac.ts'
+
+const slow = { timeout: 180_000 * patience }
+const hourMs = 3_600_000
+
+const open = async (provider = 'hetzner', system = 'linux') => {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-watcher-')))
+  const cloud = provider === 'hetzner' ? await startHetzner() : await startAzure({ tls: true })
+  cloud.fake.groups?.add('leasehold-leases')
+  const program = system === 'mac' ? imitateMac(join(root, 'mac'), executable) : executable
+  const box = boxAt(root, null, { ...cloud.env, LEASEHOLD_DATA: root }, program)
+  const folder = watcherFolder(root, provider)
+  const shells = () => listPids().filter((pid) => commandLine(pid).includes(`leasehold-watcher\0${folder}\0`))
+  onTestFinished(async () => {
+    watcherOf(root, provider).retire()
+    await until(() => shells().length === 0, 'the watcher exits')
+    await cloud.stop()
+    rmSync(root, { recursive: true })
+  })
+  const cli = (line, options?) => box.cli(line.split(' '), options)
+  expect(await box.cli([...addBackend(provider, { ...cloud.settings, visibilitySeconds: 0 }), '--default'])).toMatchObject({ status: 0 })
+  const warmup = async (flags = '', options?) => JSON.parse((await cli(`warmup --json ${flags}`.trim(), options)).out)
+  /** Only the data folder's clock moves. The watcher then wakes as it would after a sleep. */
+  const pass = (ms) => {
+    using database = new DatabaseSync(join(root, 'direct/leasehold.db'), { timeout: 10_000 })
+    database.exec(`update clock set offset_ms = offset_ms + ${ms}`)
+  }
+  const wake = () => {
+    try {
+      writeFileSync(join(folder, 'due'), '0\n')
+    } catch {
+      // The watcher has retired.
+    }
+    return wakeWatcher(root, provider)
+  }
+  const claims = openClaims(root)
+  const lastPass = () => (existsSync(join(folder, 'last-pass')) ? readFileSync(join(folder, 'last-pass'), 'utf8') : null)
+  const runsPass = async () => {
+    rmSync(join(folder, 'last-pass'), { force: true })
+    wake()
+    return (await until(() => lastPass() !== null && [lastPass()], 'a pass ends', 60_000))[0]
+  }
+  const ends = () => until(() => wake() === 'gone' && shells().length === 0, 'the watcher has nothing left', 120_000)
+  const reboot = async () => {
+    for (const pid of shells()) process.kill(pid, 'SIGKILL')
+    await until(() => wakeWatcher(root, provider) === 'dead', 'the watcher is dead')
+  }
+  return { root, cloud, box, cli, warmup, pass, claims, folder, shells, runsPass, ends, reboot }
+}
+
+const commandLine = (pid) => {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8')
+  } catch {
+    return ''
+  }
+}
+
+it('deletes a forgotten server with its parts, and leaves a kept one, a held one and one with results', slow, async () => {
+  const { cloud, cli, warmup, pass, claims, runsPass, ends, root } = await open()
+  const { err } = await cli('warmup --slug forgotten')
+  expect(err).toMatch(/is deleted, with its files, when it expires at \S+Z.*plain ssh does not.*--keep/)
+  const [kept, held, job] = [await warmup('--keep'), await warmup(), await warmup()]
+  await cli(`hold add ${held.id} --reason wanted`)
+  detachedRecord(claims.privateFiles(job.id).folder).write({ id: 'one', state: 'read' })
+  expect([await runsPass(), cloud.fake.left()]).toEqual(['', [4, 4, 4]])
+  pass(48 * hourMs)
+  expect([await runsPass(), cloud.fake.left()]).toEqual(['', [3, 3, 3]])
+  pass(25 * hourMs)
+  await ends()
+  expect(new Set(claims.ids())).toEqual(new Set([kept.id, held.id]))
+  expect(execFileSync('sh', ['-c', `grep -rla "$0" "$1" || :`, cloud.env.HCLOUD_TOKEN, root], { encoding: 'utf8' })).toBe('')
+})
+
+it.runIf(tier === 'release')('deletes a forgotten server on an imitated Mac', slow, async () => {
+  const { cloud, warmup, pass, ends } = await open('hetzner', 'mac')
+  await warmup()
+  expect(cloud.fake.left()).toEqual([1, 1, 1])
+  pass(hourMs)
+  await ends()
+  expect(cloud.fake.left()).toEqual([0, 0, 0])
+})
+
+it.runIf(tier === 'release')('deletes a forgotten Azure VM with its parts', slow, async () => {
+  const { cloud, warmup, pass, ends } = await open('azure')
+  await warmup()
+  expect(cloud.leftovers()).not.toEqual([])
+  pass(hourMs)
+  await ends()
+  expect(cloud.leftovers()).toEqual([])
+})
+
+it.runIf(tier === 'release').each(['hetzner', 'azure'])(
+  'deletes what a client left that was killed during its create on %s',
+  slow,
+  async (provider) => {
+    const { cloud, box, pass, ends } = await open(provider)
+    const { child, ended } = box.start([box.prefix[0], 'warmup'])
+    const makesMachine = (call) =>
+      provider === 'hetzner' ? isCreate(call) : call.method === 'PUT' && /virtualMachines/.test(call.path ?? call.url)
+    cloud.inject((call) => void (makesMachine(call) && child.kill('SIGKILL')))
+    await ended
+    const left = () => (provider === 'hetzner' ? cloud.fake.left().filter(Boolean) : cloud.leftovers())
+    expect(left()).not.toEqual([])
+    pass(hourMs)
+    await ends()
+    expect(left()).toEqual([])
+  },
+)
+
+it('is restarted by any command but a dry run, and then deletes nothing for ten minutes', slow, async () => {
+  const { cloud, cli, warmup, pass, reboot, shells, runsPass, ends, folder } = await open()
+  const { id } = await warmup('--idle 1m')
+  await reboot()
+  pass(hourMs)
+  await cli('cleanup --dry-run')
+  expect(shells()).toEqual([])
+  expect((await cli('list')).err).toContain(`To keep a machine, run "leasehold stop ${id} --retain"`)
+  expect([await runsPass(), cloud.fake.left()]).toEqual(['', [1, 1, 1]])
+  rmSync(join(folder, 'rests-until'))
+  await ends()
+  expect(cloud.fake.left()).toEqual([0, 0, 0])
+})
+
+it('records a revoked token, until a command that reaches the account replaces it', slow, async () => {
+  const { cloud, cli, warmup, pass, runsPass, ends } = await open()
+  const { id } = await warmup()
+  let isRevoked = true
+  cloud.inject(() => isRevoked && refusal(401, 'unauthorized'))
+  pass(hourMs)
+  expect(await runsPass()).toContain(id)
+  expect((await cli('list')).err).toMatch(/may still be billed, because the watcher of backend hetzner failed at/)
+  isRevoked = false
+  expect(await cli('doctor')).toMatchObject({ status: 1, out: expect.stringContaining('unattended cleanup') })
+  await ends()
+  expect(cloud.fake.left()).toEqual([0, 0, 0])
+})
+
+it('deletes nothing after a jump of the clock, which the uptime does not confirm', slow, async () => {
+  const { cloud, cli, warmup, pass } = await open()
+  await warmup()
+  pass(3 * hourMs)
+  await cli(`cleanup --watch hetzner,${bootedAt() - 3 * hourMs}`)
+  expect(cloud.fake.left()).toEqual([1, 1, 1])
+  await cli(`cleanup --watch hetzner,${bootedAt()}`)
+  expect(cloud.fake.left()).toEqual([0, 0, 0])
+})
+
+it.each([
+  [{ CI: 'true' }, 'CI is set'],
+  [{ LEASEHOLD_AUTO_CLEANUP: 'off' }, 'autoCleanup is off'],
+])('does not start with %j, and the create says so', slow, async (env, cause) => {
+  const { cli, shells } = await open()
+  expect((await cli('warmup', { env })).err).toContain(`nothing in it ends it then. No watcher runs, because ${cause}`)
+  expect(shells()).toEqual([])
+})
+
+it('exits with its last machine, and recreates no deleted data folder', slow, async () => {
+  const { cli, warmup, shells, root } = await open()
+  await cli(`stop ${(await warmup()).id}`)
+  await until(() => shells().length === 0, 'the watcher exits')
+  await warmup()
+  const [pid] = shells().filter((one) => processStat(one).session === one)
+  for (const name of readdirSync(root)) rmSync(join(root, name), { recursive: true })
+  writeFileSync(`/proc/${pid}/fd/0`, '\n')
+  await until(() => shells().length === 0, 'the watcher exits')
+  expect(readdirSync(root)).toEqual([])
+})
+
+it('runs what is installed at each pass, and says so once nothing is', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'lh-watcher-'))
+  const watcher = watcherOf(root, 'cloud')
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  const launcher = join(root, 'launcher')
+  watcher.start({ launcher, words: [], environment: { PATH: '/usr/bin:/bin' } })
+  writeFileSync(launcher, `echo upgraded > ${root}/ran; rm "$0"`)
+  watcher.wakeAt(0)
+  await until(() => wakeWatcher(root, 'cloud') === 'dead', 'the watcher exits')
+  expect([readFileSync(join(root, 'ran'), 'utf8'), readFileSync(watcher.passFile, 'utf8')]).toEqual([
+    'upgraded\n',
+    'Leasehold is no longer installed\n',
+  ])
+})
