@@ -96,7 +96,12 @@ it.each([
     const { status, err } = await cli(line)
     const fails = Number(isLimited && line.startsWith('hold'))
     const at = new RegExp(`${name} and its disk will be destroyed at (\\S+Z)`).exec(err)?.[1]
-    expect([line, status, at !== undefined, Math.floor((end - Date.parse(at)) / 3_600_000) === 0]).toEqual([line, fails, isLimited, isLimited])
+    expect([line, status, at !== undefined, Math.floor((end - Date.parse(at)) / 3_600_000) === 0]).toEqual([
+      line,
+      fails,
+      isLimited,
+      isLimited,
+    ])
   }
   expect(await cli(`hold add ${id} --reason short --for 10m`)).toMatchObject({ status: 0 })
 })
