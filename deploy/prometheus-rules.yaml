@@ -70,6 +70,13 @@ groups:
         annotations:
           summary: Backend {{ $labels.backend }} has not been listed for two days.
           runbook: docs/guide/alerts.md#leaseholdsweepstale
+      - alert: LeaseholdApplicationDegraded
+        expr: max by (application) (leasehold_application_health_status{status="degraded"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Application {{ $labels.application }} is degraded. Run "leasehold swarm status {{ $labels.application }}".
+          runbook: docs/guide/alerts.md#leaseholdapplicationdegraded
       - alert: LeaseholdNotificationsFailing
         expr: max by (target) (leasehold_notification_failures) > 0
         for: 30m

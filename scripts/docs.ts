@@ -112,7 +112,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   pruneVolumeGraceSeconds: {
     flag: '--prune-volume-grace',
-    text: 'How long volumes and adopted secrets outlive their pruned release, from 0 to 365 days. Default: 7 days, or 0 if `pruneGraceSeconds` is below its default.',
+    text: 'How long volumes and adopted secrets outlive their pruned release, from 0 to 365 days. Default: 7 days.',
   },
   controllerStack: {
     flag: null,

@@ -10,8 +10,8 @@ services:
     # Do not set hostname: the controller uses the default one to recognize its own stack, which it never prunes.
     environment:
       LEASEHOLD_APPSET_REPO: ${APPSET_REPO:?set APPSET_REPO to the repository of the app set}
-      LEASEHOLD_APPSET_REVISION: ${APPSET_REVISION:-main}
-      LEASEHOLD_CONTROLLER_ID: ${CONTROLLER_ID:-default}
+      LEASEHOLD_APPSET_REVISION: ${APPSET_REVISION:?set APPSET_REVISION to the branch of the app set, such as main}
+      LEASEHOLD_CONTROLLER_ID: ${CONTROLLER_ID:?set CONTROLLER_ID, and keep it the same when you redeploy}
     volumes:
       - data:/var/lib/leasehold
       - /var/run/docker.sock:/var/run/docker.sock

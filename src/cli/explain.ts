@@ -6,6 +6,7 @@ import { otherModeText } from '../leasing/mode.ts'
 import { reportEarlierEdits } from '../leasing/unreturned.ts'
 import { resolveThisTree } from '../leasing/work-tree.ts'
 import { holderOf } from './leasing/box-context.ts'
+import { showExplained } from './prune/explain.ts'
 import { act, type Cli } from './support/cli.ts'
 import { explanationText } from './output/explain-text.ts'
 import { CliError, exitCodes } from './support/errors.ts'
@@ -31,10 +32,19 @@ export const define = (command: Command, cli: Cli): void => {
     // Only this machine knows of unreturned edits, and the answer may suggest deleting their box.
     await reportEarlierEdits(holder)
     const key = await resolveThisTree(holder, name, { orDeleted: true })
-    const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key)).catch((error: unknown) => {
+    const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key)).catch(async (error: unknown) => {
+      if (error instanceof ApiError && error.code === 'not_found' && !session.direct) {
+        // A coordinator without applications, or a token that may not read them, keeps the first answer.
+        const isShown = await showExplained(cli, session.client, flags, key).then(
+          () => true,
+          () => false,
+        )
+        if (isShown) return null
+      }
       const elsewhere = error instanceof ApiError && ['not_found', 'backend_unavailable'].includes(error.code) && otherModeText(holder, key)
       throw elsewhere ? new CliError(elsewhere, exitCodes.notFound) : error
     })
+    if (explanation === null) return
     const elsewhere = explanation.verdict === 'foreign' && otherModeText(holder, explanation.subject)
     if (elsewhere && !key.includes('/')) throw new CliError(elsewhere, exitCodes.notFound)
     if (elsewhere) cli.warn(elsewhere)

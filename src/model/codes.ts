@@ -295,7 +295,11 @@ export const eventCodes = {
     (p) => `Commit ${p.commit} is out of sync and needs a manual sync: ${p.releases}`,
   ),
   'application.sync-started': entry<{ commit: string; plan: string }>('info', (p) => `Sync to commit ${p.commit} started, plan ${p.plan}`),
-  'application.synced': entry<{ commit: string; releases: string }>('info', (p) => `Synced to commit ${p.commit}: ${p.releases}`),
+  'application.synced': entry<{ commit: string; releases: string; warnings: string }>(
+    'info',
+    (p) => `Synced to commit ${p.commit}: ${p.releases}${p.warnings ? `. Warnings: ${p.warnings}` : ''}`,
+  ),
+  'application.sync-waiting': entry<{ why: string }>('warning', (p) => `Commit not deployed: ${p.why}`),
   'application.sync-failed': entry<{ failures: number; error: string }>(
     'warning',
     (p) => `Reconciliation failed (${p.failures} in a row): ${p.error}`,
@@ -305,6 +309,11 @@ export const eventCodes = {
   'application.drift-ended': entry<Record<never, never>>('info', () => 'Drift resolved'),
   'application.degraded': entry<{ health: string; what: string }>('warning', (p) => `Health ${p.health}: ${p.what}`),
   'application.healthy': entry<Record<never, never>>('info', () => 'Healthy again'),
+  'application.service-bound': entry<{ service: string; node: string }>(
+    'info',
+    (p) =>
+      `Service ${p.service} was bound to node ${p.node}, which has its data. To let it run on any node, add leasehold-local-data: disposable or shared to its deploy.labels`,
+  ),
   'application.service-moved': entry<{ service: string; volume: string; why: string }>('warning', (p) => `Volume warning: ${p.why}`),
   'application.pruned': entry<{ release: string; rule: string; deleted: string; left: string; residual: boolean }>(
     'warning',

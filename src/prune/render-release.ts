@@ -14,6 +14,8 @@ import type { Compose, Problem } from '../model/prune/compose/types.ts'
 import { isMap, kindOf, pathText, valueAt, type Document, type JsonMap } from '../model/prune/document.ts'
 import { faultAt, inOrder, type Fault, type Spot } from '../model/prune/fault.ts'
 import { interpolate, type Values } from '../model/prune/interpolate.ts'
+import { scopedName } from '../model/prune/names.ts'
+import { numberPitfall, restartPitfall, type Pitfall } from '../model/prune/pitfalls.ts'
 import { reachProblems } from '../model/prune/swarm/allow.ts'
 import { convertRelease } from '../model/prune/swarm/convert.ts'
 import { fillPlaceholders } from '../model/prune/swarm/encrypted.ts'
@@ -33,7 +35,9 @@ export interface RenderInput extends Pick<Reading, 'tree' | 'release' | 'release
   charts: Charts
 }
 
-export type RenderResult = { ok: true; objects: ReleaseObjects; compose: Compose; warnings: Fault[] } | { ok: false; faults: Fault[] }
+export type RenderResult =
+  | { ok: true; objects: ReleaseObjects; compose: Compose; warnings: Fault[]; pitfalls: Pitfall[] }
+  | { ok: false; faults: Fault[] }
 
 type Rendering = RenderInput & Reading
 
@@ -117,6 +121,21 @@ const readCompose = async (from: Rendering, document: Document, values: Values):
   return normal.compose
 }
 
+/** A number is matched by its key and value, because an anchor may bring it into `environment` from anywhere. */
+const pitfallsOf = (release: string, { services }: Compose, files: readonly Document[]): Pitfall[] => {
+  const numbers = files.flatMap((file) => file.rewritten ?? [])
+  return Object.entries(services).flatMap(([key, { environment, restart, deploy }]) => {
+    const name = scopedName(release, key, undefined)
+    const isUnquoted = (variable: string): boolean =>
+      files.some(({ value }) => typeof valueAt(value, ['services', key, 'environment', variable]) === 'number')
+    const rewritten = numbers
+      .filter((one) => environment?.[one.key] === one.deployed && isUnquoted(one.key))
+      .map((one) => numberPitfall(name, one))
+    const ignoresRestart = restart === 'no' && deploy?.restart_policy === undefined && !deploy?.mode?.endsWith('-job')
+    return ignoresRestart ? [...rewritten, restartPitfall(name, spotIn(files, ['services', key, 'restart']))] : rewritten
+  })
+}
+
 const assemble = async (from: Rendering, files: readonly Document[], composes: readonly Compose[]): Promise<RenderResult> => {
   const { release, stamp, allow, faults, warnings } = from
   const { compose, problems: conflicts } = mergeCompose(composes)
@@ -140,5 +159,7 @@ const assemble = async (from: Rendering, files: readonly Document[], composes: r
     const spot = from.releaseFile.spotOf(['releases', release.index, 'values'])
     faults.push(faultAt(spot, `the encrypted variable ${name} is used outside "environment"`, 'Use it only there, or store it unencrypted'))
   }
-  return faults.length > 0 ? { ok: false, faults: inOrder(faults) } : { ok: true, objects, compose, warnings: inOrder(warnings) }
+  return faults.length > 0
+    ? { ok: false, faults: inOrder(faults) }
+    : { ok: true, objects, compose, warnings: inOrder(warnings), pitfalls: pitfallsOf(release.name, compose, files) }
 }

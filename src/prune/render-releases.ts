@@ -2,6 +2,7 @@
 import type { Allow } from '../model/prune/app-set.ts'
 import type { Document } from '../model/prune/document.ts'
 import { faultAt, inOrder, type Fault } from '../model/prune/fault.ts'
+import type { Pitfall } from '../model/prune/pitfalls.ts'
 import type { ReleaseEntry } from '../model/prune/release-file.ts'
 import { collisions } from '../model/prune/swarm/collisions.ts'
 import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
@@ -16,6 +17,7 @@ export interface RenderedRelease {
   /** Without ownership labels. */
   objects: ReleaseObjects
   warnings: readonly Fault[]
+  pitfalls: readonly Pitfall[]
 }
 
 export interface RenderReleasesInput {
@@ -42,7 +44,7 @@ export const renderReleases = async ({
   const budget = yamlBudget()
   for (const entry of releases) {
     const result = await renderRelease({ tree, release: entry, stamp: null, allow, releaseFile, charts, decrypt, budget })
-    if (result.ok) rendered.push({ entry, objects: result.objects, warnings: result.warnings })
+    if (result.ok) rendered.push({ entry, objects: result.objects, warnings: result.warnings, pitfalls: result.pitfalls })
     else faults.push(...result.faults)
     if (!result.ok && isSpent(budget)) break
   }

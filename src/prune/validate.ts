@@ -89,7 +89,8 @@ const checkReleases = async (tree: FileTree, document: Document, path: string, h
   const remote = read.releases.filter(({ chart }) => chart !== undefined && 'repository' in chart)
   const releases = read.releases.filter((one) => !remote.includes(one))
   const { rendered, faults } = await renderReleases({ tree, releases, allow: null, releaseFile: document, charts: { helm } })
-  for (const { entry, objects } of rendered) {
+  for (const { entry, objects, pitfalls } of rendered) {
+    faults.push(...pitfalls.map(({ fault }) => fault))
     const spot = document.spotOf(['releases', entry.index, entry.chart ? 'chart' : 'compose'])
     for (const service of objects.services)
       for (const problem of specProblems(service)) faults.push(faultAt(spot, `service ${service.Name}: ${problem}`))

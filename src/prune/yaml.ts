@@ -4,7 +4,7 @@
  */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, type Pair, type Scalar, type Tags } from 'yaml'
 import { isMisdecoded, oddSpace, oddSpaceIn } from '../lib/text.ts'
-import type { Document, Json, JsonMap, Path } from '../model/prune/document.ts'
+import type { Document, Json, JsonMap, Path, RewrittenNumber } from '../model/prune/document.ts'
 import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts'
 import {
   atOnce,
@@ -150,7 +150,8 @@ function* parse(file: string, source: string, scalars: Scalars, budget: YamlBudg
   yield
   const spots: Walk['spots'] = new Map()
   const warnings: Fault[] = []
-  walk(parsed.contents, [], { source, spots, spot, faults, warnings, scalars, anchors: new Map(), budget })
+  const rewritten: RewrittenNumber[] = []
+  walk(parsed.contents, [], { source, spots, spot, faults, warnings, rewritten, scalars, anchors: new Map(), budget })
   if (faults.length > 0) return { ok: false, faults: faults.slice(0, mostFaults) }
   yield
   // The walk has bounded the expansion. The library's own check of it takes quadratic time.
@@ -163,7 +164,7 @@ function* parse(file: string, source: string, scalars: Scalars, budget: YamlBudg
     }
     return { file, line: 1, column: 1 }
   }
-  return { ok: true, document: { file, value: value ?? null, spotOf }, warnings: warnings.slice(0, mostFaults) }
+  return { ok: true, document: { file, value: value ?? null, spotOf, rewritten }, warnings: warnings.slice(0, mostFaults) }
 }
 
 interface Walk {
@@ -175,6 +176,7 @@ interface Walk {
   spot: (offset: number) => Spot
   faults: Fault[]
   warnings: Fault[]
+  rewritten: RewrittenNumber[]
   scalars: Scalars
 }
 
@@ -211,7 +213,13 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
       typeof node.value === 'number' &&
       String(node.value) !== node.source &&
       !numericKeys.has(path.at(-1))
-    )
+    ) {
+      to.rewritten.push({
+        spot: to.spot(startOf(node)),
+        key: String(path.at(-1)),
+        written: node.source ?? '',
+        deployed: String(node.value),
+      })
       to.warnings.push(
         faultAt(
           to.spot(startOf(node)),
@@ -219,6 +227,7 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
           'Quote the value',
         ),
       )
+    }
   }
   if (anchor) to.anchors.set(anchor, { values: values - to.budget.values, characters: characters - to.budget.characters })
 }

@@ -19,6 +19,7 @@ tests:
       - { series: leasehold_notification_failures, values: 0x600 }
       - { series: leasehold_notification_set_aside_total, values: 0x10 4x590 }
       - { series: leasehold_freezes, values: 1x200 0x400 }
+      - { series: 'leasehold_application_health_status{status="progressing"}', values: 1x600 }
       - { series: leasehold_runner_set_connected, values: 1x600 }
       - { series: leasehold_runner_jobs_waiting, values: 0x570 2x4 0x25 }
       - { series: leasehold_runner_failures_total, values: 0x585 1x14 }
@@ -42,9 +43,10 @@ tests:
       - { series: leasehold_notification_failures, values: 3x600 }
       - { series: leasehold_notification_set_aside_total, values: 0+1x600 }
       - { series: leasehold_freezes, values: 1x400 stale 1x199 }
+      - { series: 'leasehold_application_health_status{status="degraded"}', values: 1x600 }
       - { series: leasehold_runner_set_connected, values: 0x600 }
       - { series: leasehold_runner_jobs_waiting, values: 2x600 }
       - { series: leasehold_runner_failures_total, values: 0+1x600 }
       - { series: leasehold_runner_job_timeouts_total, values: 0+1x600 }
     promql_expr_test:
-      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 49h, exp_samples: [{ labels: '{}', value: 16 }] }
+      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 49h, exp_samples: [{ labels: '{}', value: 17 }] }

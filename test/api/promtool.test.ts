@@ -6,6 +6,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { dashboardSettings, populate } from '../../scripts/demo/dashboard.ts'
 import { makeStage } from '../../scripts/demo/stage.ts'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
+import { applicationMetrics } from '../../src/telemetry/application-metrics.ts'
 import { createRunnerMetrics } from '../../src/telemetry/runner-metrics.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { patience } from '../support/until.ts'
@@ -53,7 +54,9 @@ serviceOr(
       const served = await (
         await fetch(`http://127.0.0.1:${stage.port}/metrics`, { headers: { authorization: `Bearer ${secret}` } })
       ).text()
-      const text = `${served}\n${await runners.registry.metrics()}`
+      const edge = { name: 'edge', sync: 'synced', health: 'degraded', drift: 'none', failures: 0, syncedAt: null }
+      const applications = applicationMetrics({ status: { applications: [edge], sweeps: [] }, pruned: [] })
+      const text = `${served}\n${await runners.registry.metrics()}\n${await applications.metrics()}`
       // The client library's own gauges break a naming rule, and are kept because they were released.
       const checked = text.replaceAll(/^.*nodejs_active_\w+_total.*\n/gm, '')
       expect(promtool(['check', 'metrics'], checked)).toBe('ok')

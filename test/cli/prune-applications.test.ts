@@ -58,6 +58,7 @@ describe('the commands of applications', () => {
     const check = await prune('status', '--check')
     expect(check.status).toBe(3)
     expect(check.err).toContain('leasehold: check failed: edge is out-of-sync')
+    expect(await prune('status', '--check', 'edge')).toMatchObject({ status: 3, err: check.err })
 
     const plan = await prune('plan', 'edge')
     expect(plan.status).toBe(0)
@@ -76,6 +77,7 @@ describe('the commands of applications', () => {
 
     expect((await prune('history', 'edge')).out).toMatch(/web +1 +committed, current +cd\/default\/edge/)
     expect(await prune('status', '--check')).toMatchObject({ status: 0, err: '' })
+    expect(await prune('status', '--check', 'edge')).toMatchObject({ status: 0, err: '' })
     expect((await prune('plan', '--check')).status).toBe(0)
     expect((await prune('plan', 'edge')).out).toMatch(/no changes\n$/)
     expect((await box.run(['admin', 'audit', 'list'])).out).toContain(`application-applied edge, plan ${hash.slice(0, 12)}`)
@@ -95,12 +97,19 @@ describe('the commands of applications', () => {
     })
     expect(await json<object>('apply', 'edge', '--no-wait')).toMatchObject({ coalesced: false, request: { approve: null } })
     expect(await json<object>('apply', 'edge', '--no-wait')).toMatchObject({ coalesced: true })
+    expect(await json<object>('apply', 'edge', '--no-wait', '--pull')).toMatchObject({ coalesced: false, request: { pull: true } })
+  })
+
+  it('advise an approval, not a plain apply, for an adoption', async () => {
+    const edge = await json<ApplicationView>('status', 'edge')
+    const adopting = { ...edge, request: null, waitsForPerson: true, releases: [{ ...edge.releases[0], actions: { adopt: 1 } }] }
+    expect(applicationColumns(0).at(-1).cell(adopting)).toContain('"leasehold swarm plan edge"')
   })
 
   it('refuse bad input with exit 2 before any request, and name the valid input', async () => {
     const cases: [string[], RegExp][] = [
       [['status', ''], /application name is empty/],
-      [['status', 'edge', '--check'], /--check covers all/],
+      [['apply', 'edge', '--pull', '--approve', '0'.repeat(64)], /--pull cannot be combined with --approve/],
       [['list', '--sync', 'ok'], /--sync must be one of synced, out-of-sync, unknown/],
       [['list', '--health', 'ok'], /--health must be one of healthy, /],
       [['plan', ''], /is empty/],
@@ -231,7 +240,7 @@ describe('the commands of applications', () => {
     scratch.appSet({ name: 'data', automated: false })
     await controller.later(180_000)
     await controller.round()
-    expect((await prune('status')).out).toMatch(/Volume warnings:\n {2}data: service pg_db uses start-first.*\n\n/)
+    expect((await prune('status')).out).toMatch(/Volume warnings:\n {2}data: service pg_db is deployed with stop-first.*\n\n/)
   })
 })
 

@@ -13,8 +13,8 @@ beforeEach(() => {
 })
 afterEach(() => box.remove())
 
-/** The Swarms that a start with an app set would use, as `name address`. */
-const swarmsTaken = (environment: Record<string, string>): string[] => {
+/** The Swarms that a start with an app set would use. */
+const swarmsOf = (environment: Record<string, string>) => {
   const resolved = resolveConfig({
     flags: {},
     environment: { LEASEHOLD_APPSET_FILE: '/a', ...environment },
@@ -24,8 +24,11 @@ const swarmsTaken = (environment: Record<string, string>): string[] => {
   })
   if (!resolved.ok) throw new Error(resolved.problem)
   const { prune } = readPruneSettings(resolved.settings, environment)
-  return prune?.swarms.map(({ name, address }) => `${name} ${addressText(address)}`) ?? []
+  return prune?.swarms ?? []
 }
+
+const swarmsTaken = (environment: Record<string, string>): string[] =>
+  swarmsOf(environment).map(({ name, address }) => `${name} ${addressText(address)}`)
 
 /** What `config` shows of one setting, or undefined. */
 const shown = ({ out }: Result, name: string): string | undefined =>
@@ -36,13 +39,21 @@ const shown = ({ out }: Result, name: string): string | undefined =>
 
 describe('the settings of applications', () => {
   it.each([
-    [[], 0, false],
-    [['--prune-grace', '1m'], 0, true],
-    [['--prune-grace', '1m', '--prune-volume-grace', '0'], 0, false],
-    [['--prune-volume-grace=-1d'], 2, false],
-  ])('warn only if volumes lose their wait unasked: %j', async (flags, status, warns) => {
-    const result = await box.run(['admin', 'config', '--appset-file', '/a', '--swarms', 'unix:///none', ...flags])
-    expect([result.status, result.err.includes('instead of 7 days later')]).toEqual([status, warns])
+    ['0', 0],
+    ['-1d', 2],
+  ])('check the volume grace period %s', async (grace, status) => {
+    expect(
+      (await box.run(['admin', 'config', '--appset-file', '/a', '--swarms', 'unix:///none', `--prune-volume-grace=${grace}`])).status,
+    ).toBe(status)
+  })
+
+  it.each([
+    [{ DOCKER_HOST: 'unix:///other.sock' }, mentions('DOCKER_HOST', 'LEASEHOLD_DOCKER_HOST')],
+    [{ DOCKER_HOST: 'unix:///var/run/docker.sock' }, undefined],
+    [{ DOCKER_HOST: 'unix:///other.sock', LEASEHOLD_DOCKER_HOST: 'unix:///named.sock' }, undefined],
+    [{ DOCKER_HOST: 'unix:///other.sock', LEASEHOLD_SWARMS: 'unix:///named.sock' }, undefined],
+  ])('refuse the default Swarm only if DOCKER_HOST alone names another: %j', (environment, refusal) => {
+    expect(swarmsOf(environment)[0].refusal).toEqual(refusal)
   })
 
   it('accept the Swarms to abandon as a comma-separated list', async () => {

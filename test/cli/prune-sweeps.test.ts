@@ -51,6 +51,7 @@ it('shows a plan, takes a hold and an approval, and explains what became of each
   expect(await out('admin removals')).not.toContain('shop')
   expect([w.names(), w.replicas('keep_app')]).toEqual([[], 1])
   expect(await out('swarm status')).toMatch(/blocked by hold[^]*pruned: shop/)
+  expect([await out('explain shop'), (await run('explain nothing')).status]).toEqual([await out('swarm explain shop'), 4])
   expect(await out('receipt shop --verbose')).toMatch(/approved by [^]*Verified .* secret shop_key/)
 
   for (const line of ['swarm apply', 'swarm override keep', 'swarm apply keep --reason x']) expect((await run(line)).status, line).toBe(2)

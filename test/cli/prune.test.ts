@@ -32,6 +32,14 @@ describe('swarm validate', () => {
     expect(result.out + result.err).toContain('service web_web: image "Web:1" is not a valid reference')
   })
 
+  it.each([
+    ['environment: {V: 1.30}', mentions('compose.yml:2:', '"1.30"', '"1.3"')],
+    ['restart: "no"', mentions('compose.yml:2:', 'restart_policy.condition')],
+  ])('fails for %s, which Docker deploys differently', async (setting, out) => {
+    put({ 'releases.yaml': releases, 'compose.yml': `services:\n  web: {image: x, ${setting}}\n`, 'values.yml': '' })
+    expect(await validate('--file', 'releases.yaml')).toMatchObject({ status: 2, out })
+  })
+
   it('says what the releases of a good file are made of, and ends with 0', async () => {
     put({ 'deploy/releases.yaml': releases, 'deploy/compose.yml': compose, 'deploy/values.yml': 'TAG: 1\n', 'shared/site.conf': 'x' })
     expect(await validate('--file', 'deploy/releases.yaml')).toEqual({

@@ -86,6 +86,14 @@ eachStore('applications of a coordinator', (open, database) => {
     expect(caches()).toEqual(['0'])
   })
 
+  it('start with a Swarm that must not be contacted, and report why', async () => {
+    const address = { kind: 'unix', path: join(scratch.folder, 'nobody.sock') } as const
+    const one = await opened(await open(), { swarms: [{ name: '', address, refusal: 'DOCKER_HOST names another Engine' }] })
+    await startPrune(one)
+    await round(one)
+    expect((await one.prune.service.swarms())[0].error).toContain('DOCKER_HOST names another Engine')
+  })
+
   it('use an exclusive git cache folder, and leave its contents to the next process', async () => {
     const [first, second] = [await open(), await open()]
     const commit = scratch.repository('repo').commit({ 'applications.yaml': 'applications: []\n', ...filesOf('a') })

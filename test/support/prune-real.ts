@@ -56,7 +56,7 @@ export const realWorld = async (swarm: Swarm, image: string, name: string, optio
       clock,
       cache: `${scratch.folder}/cache`,
       time: { monotonic: () => clock.ms, pause: (ms, signal) => alive(() => sleep(ms, undefined, { signal }).catch(() => undefined)) },
-      pruning: { ...noPruning, prune: true, pruneVolumes: true, graceMs },
+      pruning: { ...noPruning, prune: true, pruneVolumes: true, graceMs, volumeGraceMs: 0 },
       reach: { image, engines: new Map() },
       ...options,
       ...more,

@@ -34,6 +34,7 @@ export interface WorldOptions {
   files?: Record<string, string>
   /** Beside `keep`, which is always there. Missing: `shop`. */
   apps?: AppSpec[]
+  /** Without a `graceMs`, volumes do not wait. */
   pruning?: Partial<Pruning>
   store?: Store
   controller?: Partial<ControllerOptions>
@@ -89,7 +90,13 @@ export const pruneWorld = async (options: WorldOptions = {}) => {
       ...options.controller,
       ...more,
       swarms: { '': engine, ...options.controller?.swarms },
-      pruning: { ...noPruning, prune: true, graceMs, ...options.pruning, ...pruning },
+      pruning: {
+        ...noPruning,
+        prune: true,
+        ...(!options.pruning?.graceMs && { graceMs, volumeGraceMs: 0 }),
+        ...options.pruning,
+        ...pruning,
+      },
     })
   let controller = await start()
   const settle = async (): Promise<void> => {

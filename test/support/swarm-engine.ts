@@ -5,7 +5,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'
-import { serviceRefusal, taskShape } from './swarm-validation.ts'
+import { selectedNode, serviceRefusal, taskShape } from './swarm-validation.ts'
 
 export class EngineSaysNo extends Error {
   readonly status: number
@@ -42,6 +42,8 @@ export interface FakeTask {
   node?: number
   /** Made of another template than the service has now. */
   old?: boolean
+  /** Made of this template. */
+  template?: unknown
   /** When it was created, in ms. */
   createdMs?: number
 }
@@ -62,6 +64,8 @@ export class FakeSwarm {
   nodes = 1
   /** Whether it has the ingress network, which is listed but is not among its `objects`. */
   ingress = true
+  /** The digest of each image that can be looked up. */
+  registry = new Map<string, string>()
   /** Answers for the volumes and containers of the manager's own node. */
   local: EngineCalls | null = null
   /** ms: what the Swarm's clock says. */
@@ -155,6 +159,9 @@ export class FakeSwarm {
     if (path === '/info') return { status: 200, body: { Swarm: this.#info() } }
     if (path === '/nodes') return { status: 200, body: [] }
     if (path === '/tasks') return { status: 200, body: [...this.#tasks(), ...this.leftTasks] }
+    const digest =
+      place === 'distribution' ? this.registry.get(decodeURIComponent(path.slice('/distribution/'.length, -'/json'.length))) : undefined
+    if (digest !== undefined) return { status: 200, body: { Descriptor: { digest } } }
     if (kind === undefined) throw new EngineSaysNo(404, 'page not found')
     if (method === 'GET' && which === undefined) {
       const shown = [...this.#objects.values()]
@@ -182,11 +189,11 @@ export class FakeSwarm {
         const mode = service.spec['Mode'] as { Replicated?: { Replicas?: number }; Global?: unknown } | undefined
         const replicas = mode?.Global === undefined ? (mode?.Replicated?.Replicas ?? 1) : this.nodes
         const given = this.tasks.get(service.spec.Name) ?? Array.from({ length: replicas }, (): FakeTask => ({}))
-        return given.map(({ state = 'running', desiredState = 'running', error, old, node, createdMs }, index) => ({
+        return given.map(({ state = 'running', desiredState = 'running', error, old, node, createdMs, template: own }, index) => ({
           ID: `task${service.id}${index}${'r'.repeat(service.restarts ?? 0)}`,
           ServiceID: service.id,
           ...(createdMs !== undefined && { CreatedAt: new Date(createdMs).toISOString() }),
-          NodeID: `node${node ?? (index % this.nodes) + 1}`,
+          NodeID: `node${node ?? selectedNode(service.spec) ?? (index % this.nodes) + 1}`,
           ...(mode?.Global === undefined && { Slot: (index % Math.max(1, replicas)) + 1 }),
           Status: {
             State: state,
@@ -196,7 +203,7 @@ export class FakeSwarm {
           },
           DesiredState: desiredState,
           Labels: {},
-          Spec: old === true ? { ContainerSpec: { Image: 'old:old' } } : template,
+          Spec: old === true ? { ContainerSpec: { Image: 'old:old' } } : (own ?? template),
         }))
       })
   }
@@ -329,7 +336,9 @@ export class FakeSwarm {
     if (found.kind === 'service') this.#checkService(spec, found)
     if (Number(version) !== found.index) throw new EngineSaysNo(500, rpc('Unknown', 'update out of sequence'))
     if (found.kind === 'service') {
-      if (taskShape(found.spec) !== taskShape(spec)) found.restarts = (found.restarts ?? 0) + 1
+      const node = selectedNode(spec)
+      const moves = node !== undefined && this.#tasks().some((one) => one.ServiceID === found.id && one['NodeID'] !== `node${node}`)
+      if (moves || taskShape(found.spec) !== taskShape(spec)) found.restarts = (found.restarts ?? 0) + 1
       found.previous = found.spec
       found.update = { State: 'completed', Message: 'update completed' }
     }

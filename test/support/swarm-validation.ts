@@ -59,8 +59,19 @@ export const serviceRefusal = (spec, before, others): Refusal | undefined => {
   if (before && modeOf(before) !== modeOf(spec)) return [501, 'Unimplemented', 'service mode change is not allowed']
 }
 
-/** Swarm replaces a service's tasks when this changes. The order of a list counts. */
+/** The node that a `node.id` constraint selects, by its number. */
+export const selectedNode = ({ TaskTemplate }): number | undefined =>
+  Number(/node\.id *== *node(\d+)/.exec(String(TaskTemplate?.Placement?.Constraints))?.[1]) || undefined
+
+const withoutNodeId = ({ Constraints = [], ...rest } = {}) => ({
+  ...rest,
+  Constraints: Constraints.filter((one) => !one.startsWith('node.id')),
+})
+
+/** Swarm replaces a service's tasks when this changes, or when `node.id` excludes their node. The order of a list counts. */
 export const taskShape = ({ TaskTemplate, EndpointSpec }): string =>
-  JSON.stringify([{ ...TaskTemplate, Runtime: undefined }, EndpointSpec], (_key, value) =>
-    value?.constructor === Object ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1))) : value,
+  JSON.stringify(
+    [{ ...TaskTemplate, Runtime: undefined, Placement: withoutNodeId(TaskTemplate?.Placement) }, EndpointSpec],
+    (_key, value) =>
+      value?.constructor === Object ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1))) : value,
   )

@@ -149,6 +149,8 @@ toolSuite('on a real Docker Engine', () => {
         DOCKER_GID: String(statSync(swarm.socket).gid),
         NODE: swarm.node(1).hostname,
         APPSET_REPO: '/apps',
+        APPSET_REVISION: 'main',
+        CONTROLLER_ID: 'default',
       }
       const files = ['-c', join(root, 'deploy/swarm/stack.yaml'), '-c', mount]
       await promisify(execFile)('docker', ['stack', 'deploy', '--resolve-image=never', ...files, 'leasehold'], { env })

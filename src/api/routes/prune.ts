@@ -191,9 +191,9 @@ const applyRoute = (app: Api, door: Door): void => {
       },
     },
     async ({ actor, params, body }, reply) => {
-      const { approve } = withoutNulls(body)
+      const { approve, pull } = withoutNulls(body)
       mayApply(actor, approve)
-      const asked = await door().service.apply(params.name, { actor, ...(approve !== undefined && { approve }) })
+      const asked = await door().service.apply(params.name, { actor, pull: pull === true, ...(approve !== undefined && { approve }) })
       reply.code(202)
       return wire(asked)
     },

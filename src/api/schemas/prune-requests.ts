@@ -1,6 +1,6 @@
 /** The parameters and bodies of requests about applications. */
 import { Type } from 'typebox'
-import { closed, expected, may, oneOf, text, textOrNull } from './kinds.ts'
+import { closed, expected, flag, may, oneOf, text, textOrNull } from './kinds.ts'
 import { drifts, healths, syncs } from './prune.ts'
 
 const applicationName = () =>
@@ -21,6 +21,7 @@ export const applyBody = closed({
       description: 'Apply only the plan with this hash. Missing or null: apply the plan that is current when the sync runs.',
     }),
   ),
+  pull: may(flag({ description: 'Also update the services whose tag resolves to another digest. A failed lookup applies nothing.' })),
 })
 export const planBody = closed({
   application: may(textOrNull({ minLength: 1, maxLength: 63, description: 'Missing or null: all applications.' })),

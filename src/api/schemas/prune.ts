@@ -144,6 +144,7 @@ const request = {
   by: text(),
   at: time(),
   approve: textOrNull({ description: 'The hash of the approved plan; null: any plan.' }),
+  pull: Type.Optional(flag({ description: 'Tags are resolved again.' })),
 }
 export const SyncRequest = component('SyncRequest', request, 'A requested sync that has not finished.')
 export const EndedSyncRequest = component(

@@ -61,6 +61,7 @@ export const defineApply = (command: Command, cli: Cli): void => {
     )
     .argument('[application]')
     .option('--approve <hash>', 'apply only the plan with this hash, from "swarm plan"')
+    .option('--pull', 'also update the services whose tag resolves to another digest; a failed lookup applies nothing')
     .option('--reason <text>', 'reason for approving a prune plan, for the audit log')
     .option('--no-wait', 'do not wait for the sync to finish')
     .option(
@@ -73,11 +74,14 @@ export const defineApply = (command: Command, cli: Cli): void => {
     command,
     'swarm apply edge',
     'swarm apply edge --approve HASH',
+    'swarm apply edge --pull',
     'swarm apply --approve pl_3f9a1c0b7d22 --reason "the shop has closed"',
     'swarm apply edge --no-wait --json',
     'swarm apply edge --wait-timeout 30m',
   )
   act(command, async (flags, name?: string) => {
+    if (flags['pull'] && flags['approve'] !== undefined)
+      throw usageError('--pull cannot be combined with --approve, because a plan does not show the digests of tags')
     if (name === undefined) return approvePrune(cli, flags)
     if (flags['reason'] !== undefined) throw usageError('--reason applies only to prune plans: omit the application or --reason')
     if (name === '') throw usageError('the application name is empty')
@@ -89,7 +93,7 @@ export const defineApply = (command: Command, cli: Cli): void => {
     const wait = flags['wait'] !== false
     if (!wait && flags['waitTimeout'] !== undefined) throw usageError('--no-wait cannot be combined with --wait-timeout')
     const { client } = await cli.session(flags)
-    const body = approve === undefined ? {} : { approve }
+    const body = { ...(approve !== undefined && { approve }), ...(flags['pull'] === true && { pull: true }) }
     const asked = (await client.call<ApplyAnswerView>('POST', `/v1/prune/applications/${segment(name)}/apply`, { body })).body
     const { id } = asked.request
     if (!wait)

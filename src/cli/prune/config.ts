@@ -11,7 +11,6 @@ import { parseSwarms } from '../../model/prune/swarm-settings.ts'
 import type { PruneSettings, SwarmSetting } from '../../prune/loop/options.ts'
 import type { AppSetLocation } from '../../prune/loop/context.ts'
 import { usageError } from '../support/errors.ts'
-import { volumeGraceOf } from '../../model/prune/sweep/retention.ts'
 import { optInProblem } from '../../model/prune/sweep/departed.ts'
 
 const defaultPath = 'applications.yaml'
@@ -93,6 +92,13 @@ const theOne = (environment: Environment): SwarmSetting => {
   }
 }
 
+/** The Docker CLI follows `DOCKER_HOST`, so its user may mean another Swarm than that of the default socket. */
+const whyAmbiguous = (environment: Environment): string | undefined => {
+  const host = environment['DOCKER_HOST']?.replace('unix:///run/', 'unix:///var/run/')
+  if (!host || environment['LEASEHOLD_DOCKER_HOST'] || host === defaultHost({})) return undefined
+  return `DOCKER_HOST names another Engine than ${defaultHost({})}, so nothing is deployed: name the Swarm in LEASEHOLD_DOCKER_HOST or the setting swarms, and restart`
+}
+
 const swarmsOf = (text: string): readonly SwarmSetting[] => {
   const read = parseSwarms(text)
   if (!read.ok) throw usageError(`swarms ${read.problem}`)
@@ -129,19 +135,19 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
             ],
     }
   }
+  const refusal = swarms === null ? whyAmbiguous(environment) : undefined
   const seconds = settings.appsetIntervalSeconds.value
   const volumeSeconds = settings.pruneVolumeGraceSeconds.value
   const graces = {
     graceMs: settings.pruneGraceSeconds.value * 1000,
     ...(volumeSeconds !== null && { volumeGraceMs: volumeSeconds * 1000 }),
   }
-  const noWait = `${said(settings, 'pruneGraceSeconds')} is below its default, so volume pruning deletes volumes with their release instead of 7 days later: add --prune-volume-grace 7d to restore the wait, or --prune-volume-grace 0 to confirm this`
   return {
     prune: {
       controllerId: settings.controllerId.value,
       appSet,
       intervalMs: seconds === null ? null : seconds * 1000,
-      swarms: swarms ?? [theOne(environment)],
+      swarms: swarms ?? [{ ...theOne(environment), refusal }],
       abandon: settings.abandon.value?.split(',') ?? [],
       volumeJobImage: settings.volumeJobImage.value,
       nodeEngines: settings.nodeEngines.value === null ? [] : swarmsOf(settings.nodeEngines.value),
@@ -151,6 +157,6 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
       webhookSecretFile: settings.webhookSecretFile.value,
       pruning: { ...optIn, ...graces, ownStack: settings.controllerStack.value },
     },
-    warnings: volumeSeconds === null && volumeGraceOf(graces) === 0 ? [noWait] : [],
+    warnings: refusal === undefined ? [] : [refusal],
   }
 }

@@ -5,11 +5,16 @@
 import type { Command } from 'commander'
 import type { PruneItemView } from '../../prune/wire.ts'
 import { approvalReason } from '../approve.ts'
-import { act, type Cli } from '../support/cli.ts'
+import { act, type Cli, type Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
-import { segment } from '../support/http.ts'
+import { segment, type Client } from '../support/http.ts'
 import { examples, withConnection, withJson } from '../support/options.ts'
 import { explainedText } from './sweep-text.ts'
+
+export const showExplained = async (cli: Cli, client: Client, flags: Flags, key: string): Promise<void> => {
+  const { items } = await client.get<{ items: PruneItemView[] }>(`/v1/prune/explain/${segment(key)}`)
+  cli.show(flags, items, () => items.map(explainedText).join('\n'))
+}
 
 export const defineExplain = (command: Command, cli: Cli): void => {
   command
@@ -21,8 +26,7 @@ export const defineExplain = (command: Command, cli: Cli): void => {
   act(command, async (flags, key = '') => {
     if (key === '') throw usageError('the name is empty')
     const { client } = await cli.session(flags)
-    const { items } = await client.get<{ items: PruneItemView[] }>(`/v1/prune/explain/${segment(key)}`)
-    cli.show(flags, items, () => items.map(explainedText).join('\n'))
+    await showExplained(cli, client, flags, key)
   })
 }
 

@@ -14,21 +14,26 @@ export const defineStatus = (command: Command, cli: Cli): void => {
       'Shows the app set, the Swarms and their write access, resources that the app set does not account for, and four statuses per application: sync (git compared with the Swarm records), health, drift (the live state compared with the last deployment), and rollout (whether the commit has worked). The data is from each application\'s latest reconciliation (every 3 minutes by default); use "swarm plan --check" for a live check.',
     )
     .argument('[application]')
-    .option('--check', 'exit with status 3 if anything differs from its declaration or is unknown')
+    .option('--check', 'exit with status 3 if the application, or any without a name, differs from its declaration or is unknown')
   withJson(withConnection(command))
-  examples(command, 'swarm status', 'swarm status edge', 'swarm status --check', 'swarm status --json')
+  examples(command, 'swarm status', 'swarm status edge', 'swarm status --check edge', 'swarm status --json')
   act(command, async (flags, name) => {
     if (name === '') throw usageError('the application name is empty')
-    if (name !== undefined && flags['check']) throw usageError('--check covers all applications: omit the name')
     const { client } = await cli.session(flags)
-    if (name !== undefined) {
+    const readStatus = async (): Promise<PruneStatusView> => (await client.get<{ status: PruneStatusView }>('/v1/prune/status')).status
+    let status: PruneStatusView
+    if (name === undefined) {
+      status = await readStatus()
+      cli.show(flags, status, () => describeStatus(cli, status))
+    } else {
       const { application } = await client.get<{ application: ApplicationView }>(`/v1/prune/applications/${segment(name)}`)
-      return cli.show(flags, application, () => describeApplication(cli, application))
+      cli.show(flags, application, () => describeApplication(cli, application))
+      if (!flags['check']) return
+      // Its status is current only while the controller works.
+      const all = await readStatus()
+      status = { ...all, applications: [application], swarms: all.swarms.filter((one) => one.name === application.swarm), sweeps: [] }
     }
-    const { status } = await client.get<{ status: PruneStatusView }>('/v1/prune/status')
-    cli.show(flags, status, () => describeStatus(cli, status))
-    if (!flags['check']) return
-    const wrong = notWell(status)
+    const wrong = flags['check'] ? notWell(status) : []
     for (const one of wrong) cli.say(`check failed: ${one}`)
     if (wrong.length > 0) cli.exitCode = exitCodes.checkFailed
   })

@@ -32,12 +32,18 @@ const healthText = ({ health, releases }: ApplicationView): string => {
   return health === 'degraded' || degraded.length === 0 ? health : `${health} (${degraded.join(', ')} degraded)`
 }
 
+/** An adoption needs an approval by hash, which only the plan gives. */
+const waitingText = ({ name, releases }: ApplicationView): string =>
+  releases.some(({ actions }) => actions['adopt'] !== undefined)
+    ? `waiting for approval of an adoption: run the command that "leasehold swarm plan ${name}" prints`
+    : `waiting for "leasehold swarm apply ${name}"`
+
 /** The most important note on an application. Warnings come last. */
 const firstWord = (one: ApplicationView): string | null => {
   if (one.error !== null) return one.failures > 1 ? `${one.error} (${one.failures} times)` : one.error
   if (one.state !== 'active') return one.state
   if (one.request !== null) return `sync requested by ${one.request.by}`
-  if (one.waitsForPerson) return `waiting for "leasehold swarm apply ${one.name}"`
+  if (one.waitsForPerson) return waitingText(one)
   const notes = one.releases.flatMap((release) => release.notes.map(({ code, text }) => ({ code, text: `${release.release}: ${text}` })))
   const note = degradedReasons(one)[0] ?? notes.find(({ code }) => code !== 'warning')?.text
   if (note !== undefined) return note
@@ -185,7 +191,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
   const head = cli.fields([
     ['name', one.name],
     ['state', one.state],
-    ['sync', one.waitsForPerson ? `${one.sync}; waiting for "leasehold swarm apply ${one.name}"` : one.sync],
+    ['sync', one.waitsForPerson ? `${one.sync}; ${waitingText(one)}` : one.sync],
     ['health', healthText(one)],
     ['drift', one.drift],
     ['rollout', [one.rollout.state, one.rollout.why].filter(Boolean).join(': ') || null],

@@ -10,6 +10,7 @@ import type { Prune } from '../../prune/loop/index.ts'
 import { appSetIntervalMs, PruneSettingsError, type PruneSettings } from '../../prune/loop/options.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
 import { CliError, exitCodes, messageOf } from '../support/errors.ts'
+import type { EngineCalls } from '../../providers/swarm/index.ts'
 
 export interface ServedPrune {
   prune: Prune
@@ -73,6 +74,9 @@ export const openPrune = async (
 ): Promise<ServedPrune> => {
   const { cache, unlock } = await lockCache(data)
   const clients = settings.swarms.map(({ name, address }) => [name, createEngineClient(address)] as const)
+  const refused = settings.swarms.flatMap(({ name, refusal }) =>
+    refusal ? [[name, { call: () => Promise.reject(new Error(refusal)) }] as const] : [],
+  )
   const nodes = settings.nodeEngines.map(({ name, address }) => [name, createEngineClient(address)] as const)
   const end = (): void => {
     for (const [, client] of [...clients, ...nodes]) client.close()
@@ -89,7 +93,7 @@ export const openPrune = async (
       controllerId: settings.controllerId,
       appSet: settings.appSet,
       intervalMs: appSetIntervalMs(settings),
-      swarms: new Map(clients),
+      swarms: new Map<string, EngineCalls>([...clients, ...refused]),
       abandon: settings.abandon,
       reach: { image: settings.volumeJobImage, engines: new Map(nodes) },
       cache,

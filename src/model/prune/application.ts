@@ -84,8 +84,10 @@ export interface SyncQuestion {
   unread: boolean
   /** A deployed object is missing or changed, and an apply could repair it. Rollbacks and extra objects do not count. */
   repairable: boolean
-  /** A service is broken in a way that a manual apply may repair. */
+  /** A service is broken in a way that a manual apply may repair, or is not bound yet. */
   broken: boolean
+  /** A service would get an empty volume in place of its named one. */
+  empties?: boolean
   /** The plan takes over existing objects, which needs an approval by hash. */
   adopts?: boolean
   /** Drift is corrected automatically (`driftDetection: live`). */
@@ -116,7 +118,7 @@ export const decideSync = (ask: SyncQuestion): SyncDecision => {
   const wanted = ask.sync === 'out-of-sync' || (drifted && ask.converges) || (ask.requested !== null && (drifted || ask.broken))
   if (ask.refusals.length > 0 && (wanted || ask.requested !== null)) return { kind: 'refused', why: ask.refusals }
   if (!wanted) return { kind: 'nothing' }
-  if ((!ask.automated || ask.adopts) && ask.requested === null) return { kind: 'wait-for-person' }
+  if ((!ask.automated || ask.adopts || ask.empties) && ask.requested === null) return { kind: 'wait-for-person' }
   if (ask.adopts && ask.requested?.approve === null) return { kind: 'refused', why: [needsApproval] }
   return ask.barred === null ? { kind: 'apply' } : { kind: 'barred', why: ask.barred }
 }

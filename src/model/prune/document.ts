@@ -9,7 +9,16 @@ export interface JsonMap {
 export type Path = readonly (string | number)[]
 
 /** A parsed file with the source positions of its values. */
+/** An unquoted number whose text changes when it is parsed, as `1.30` does. */
+export interface RewrittenNumber {
+  spot: Spot
+  key: string
+  written: string
+  deployed: string
+}
+
 export interface Document {
+  readonly rewritten?: readonly RewrittenNumber[]
   readonly file: string
   readonly value: Json
   /** The position of the value at the path, or of its key. A merged or generated value gets that of its nearest ancestor. */

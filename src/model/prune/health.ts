@@ -2,6 +2,7 @@
 import { nameIn, type Listing, type LiveObject, type LiveTask } from './diff/observed.ts'
 import { isMap, type Json, type JsonMap } from './document.ts'
 import { restartOf, roleLabel, roleOf, type Role } from './role.ts'
+import { constraintTextsOf } from './swarm/constraints.ts'
 
 /** Ordered from worst to best. */
 export type Health = 'unknown' | 'missing' | 'degraded' | 'progressing' | 'healthy'
@@ -62,6 +63,10 @@ export const restartText = (service: string): string => `start it again with "do
 /** The tasks of a service's live spec at one moment. */
 export interface TaskSummary extends HealthResult {
   running: LiveTask[]
+  /** The running tasks of earlier specs. */
+  outdated: LiveTask[]
+  /** The tasks of the replicas that neither run nor have completed. */
+  lacking: LiveTask[]
   /** Oldest first. */
   failures: LiveTask[]
   /** The last failure of a replica that has neither run nor completed since. */
@@ -89,7 +94,16 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[],
   const exits = current.filter((one) => one.state === 'complete')
   if (restart === 'job') {
     const job = healthOfJob(mode, current)
-    return { ...job, running, failures, exits, completed: job.health === 'healthy' && current.length > 0, halted: false }
+    return {
+      ...job,
+      running,
+      outdated: [],
+      lacking: [],
+      failures,
+      exits,
+      completed: job.health === 'healthy' && current.length > 0,
+      halted: false,
+    }
   }
   // The next run of a periodic service already exists as a task while it waits.
   const runs = restart !== 'never' ? tasks.filter((one) => one.state === 'complete' || failed.has(one.state)) : tasks
@@ -99,7 +113,7 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[],
   const outdated = tasks.filter((one) => isUp(one) && !current.includes(one))
   const lacking = current.filter((one) => !healthyPlaces.has(placeOf(one)))
   const openFailure = lacking.findLast((one) => failed.has(one.state))
-  const summary = { running, failures, openFailure, exits, completed: false, halted: false }
+  const summary = { running, outdated, lacking, failures, openFailure, exits, completed: false, halted: false }
   if (healthyPlaces.size >= places) {
     if (outdated.length > 0) return { ...summary, health: 'progressing', why: 'tasks of an earlier spec are still running' }
     // With `start-first`, a task outlives a change of placement or ports until its replacement finds a node.
@@ -116,6 +130,8 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[],
     const why = `${update === 'paused' ? 'update' : 'rollback'} paused: ${message}; ${missing}${cause}`
     return { ...summary, health: 'degraded', why, halted: true }
   }
+  const unplaced = outdated.length + running.length === 0 ? lacking.find(fitsNoNode) : undefined
+  if (unplaced !== undefined) return { ...summary, health: 'degraded', why: `${missing}; ${unplacedText(service, unplaced)}` }
   if (
     role === 'server' &&
     restart !== 'prompt' &&
@@ -123,6 +139,15 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[],
   )
     return { ...summary, health: 'degraded', why: `${missing}; ${cleanExitText}; otherwise ${restartText(nameIn(service.Spec))}` }
   return { ...summary, ...healthOfLacking(missing, lacking) }
+}
+
+/** Swarm gives no code for the cause. A host port becomes free when its task stops, so that wait is part of a rollout. */
+const fitsNoNode = ({ state, desiredState, message }: LiveTask): boolean =>
+  state === 'pending' && desiredState === 'running' && message.includes('no suitable node') && !message.includes('host-mode port')
+
+const unplacedText = ({ Spec }: LiveObject, { message }: LiveTask): string => {
+  const constraints = constraintTextsOf(Spec).join(', ')
+  return `${message}${constraints && ` for ${constraints}`}: make a node that fits available, or copy any local data to another node and select that one in git`
 }
 
 /** @param tasks those of the replicas that are neither running nor completed */

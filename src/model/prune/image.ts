@@ -1,7 +1,9 @@
 /** Image references, read as the Docker Engine reads them. */
 import { registryOf } from '../../lib/docker/registry.ts'
-import { labelOf } from './diff/observed.ts'
+import { labelOf, type LiveObject, type LiveTask } from './diff/observed.ts'
 import { valueAt, type JsonMap } from './document.ts'
+import { isUp } from './health.ts'
+import { isAtZero } from './role.ts'
 import { imageLabel } from './swarm/stamp.ts'
 
 export const imageOf = (service: JsonMap): string => {
@@ -22,6 +24,25 @@ export const mayKeepCredentials = (live: JsonMap, declared: JsonMap): boolean =>
   const registry = registryOf(imageOf(declared))
   return registry !== null && registry === registryOf(imageOf(live))
 }
+
+/** The declared image as the service had it before: with the digest in its previous spec, or as one of its tasks ran it. */
+export const earlierImage = (declared: JsonMap, { ID, PreviousSpec }: LiveObject, tasks: readonly LiveTask[]): string | undefined => {
+  const image = imageOf(declared)
+  const ran = tasks.filter(({ serviceId, containerId }) => serviceId === ID && containerId !== undefined)
+  const previous = [imageOf(PreviousSpec ?? {})].filter((one) => one.includes('@'))
+  const earlier = [...previous, ...ran.toSorted((a, b) => b.createdMs - a.createdMs).map(({ spec }) => imageOf({ TaskTemplate: spec }))]
+  return earlier.find((one) => one === image || one.startsWith(`${image}@sha256:`))
+}
+
+/**
+ * Whether replacing the live service would stop it if the declared image cannot be looked up. Its digest shows that lookups at that registry
+ * work, so the image is not one that was built on the nodes.
+ */
+export const needsLookup = (declared: JsonMap, live: LiveObject, tasks: readonly LiveTask[]): boolean =>
+  imageOf(live.Spec).includes('@') &&
+  mayKeepCredentials(live.Spec, declared) &&
+  !isAtZero(declared) &&
+  tasks.some((one) => one.serviceId === live.ID && isUp(one))
 
 /** The service's image without its tag, its digest and Docker Hub's optional prefixes. */
 export const repositoryOf = (service: JsonMap): string => {

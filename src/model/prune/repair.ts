@@ -1,10 +1,14 @@
 /** Services that are broken although their declaration has not changed, and that a new update can fix. */
+import type { ByRelease } from './diff/by-release.ts'
+import { serviceChanges } from './diff/compare.ts'
 import { nameIn, type Observed, type Listing, type LiveObject, type LiveTask } from './diff/observed.ts'
 import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
 import { hasDeadReference } from './diff/service-write.ts'
+import type { Json, JsonMap } from './document.ts'
 import { healthOf, summarizeTasks } from './health.ts'
 import { imageOf } from './image.ts'
-import { roleOf } from './role.ts'
+import { isAtZero, roleOf } from './role.ts'
+import type { ReleaseObjects } from './swarm/types.ts'
 
 const reasons = {
   rollback: 'it is broken after a rollback, so a manual apply deploys the declared spec again',
@@ -75,16 +79,48 @@ export const repairsOf = (plan: ReleasePlan, swarm: Observed, tasksOf: (serviceI
   return repairs
 }
 
-/** A warning for each changed service whose update a failed pull has paused, because any write resumes that update. */
-export const resumeWarnings = (plan: ReleasePlan, { services }: Observed, tasksOf: (serviceIds: string[]) => Listing<LiveTask>): string[] =>
-  plan.entries.flatMap(({ kind, name, action, id }) => {
-    const service = kind === 'service' && action === 'update' && services.ok ? services.list.find(({ ID }) => ID === id) : undefined
-    const tasks = service && tasksOf([service.ID])
-    if (!service || !tasks?.ok || pullRepair(service, tasks.list)?.stalled === undefined) return []
-    return [
-      `service ${name}: this change resumes its paused update, and stops another old replica; apply it only if the new spec can start`,
-    ]
+/** Why the change must wait, because it would resume a paused update that cannot succeed yet and stop another old replica; null if it need not. */
+const whyStalled = (
+  declared: JsonMap,
+  live: LiveObject,
+  tasks: readonly LiveTask[],
+  networkName: (id: string) => string,
+): string | null => {
+  if (live.UpdateStatus?.State !== 'paused' || isAtZero(declared)) return null
+  const { outdated, running, lacking, failures, exits } = summarizeTasks(live, tasks, roleOf(live.Spec))
+  if (outdated.length === 0 || (running.length > 0 && lacking.length === 0)) return null
+  const changesFrom = (TaskTemplate: Json = {}) =>
+    serviceChanges({ TaskTemplate }, { TaskTemplate: declared['TaskTemplate'] ?? {} }, networkName)
+  const isRevert = outdated.some(({ spec }) => changesFrom(spec).every(({ field }) => field.startsWith('Placement')))
+  const changes = changesFrom(live.Spec['TaskTemplate'])
+  // Swarm may have dropped the task that shows a failed pull.
+  const isPull = tasks.some((task) => failedToPull(live, task)) || failures.length + exits.length === 0
+  if (isRevert || changes.some(({ field }) => !isPull || field === 'Image' || field.startsWith('Placement'))) return null
+  const until = `its updated replica runs, or a commit changes its ${isPull ? 'image or placement' : 'tasks'} or scales it to zero`
+  return `service ${nameIn(declared)} is left as it is, because any change would resume its paused update and stop another old replica; it is updated once ${until}`
+}
+
+/** Takes the changes of stalled services out of the plan. `stalled` has the reason for each, by service name. */
+export const withoutStalled = (
+  plan: ReleasePlan,
+  { services }: ReleaseObjects,
+  swarm: Observed,
+  { tasksOf, networkName }: Pick<ByRelease, 'tasksOf' | 'networkName'>,
+): { plan: ReleasePlan; stalled: Map<string, string> } => {
+  const stalled = new Map<string, string>()
+  const entries = plan.entries.map((entry): PlanEntry => {
+    const { kind, name, action, id, version } = entry
+    const live =
+      kind === 'service' && action === 'update' && swarm.services.ok ? swarm.services.list.find(({ ID }) => ID === id) : undefined
+    const tasks = live && tasksOf([live.ID])
+    const declared = services.find(({ Name }) => Name === name) as unknown as JsonMap
+    const why = live && tasks?.ok ? whyStalled(declared, live, tasks.list, networkName) : null
+    if (why === null) return entry
+    stalled.set(name, why)
+    return { kind, name, id, version, action: 'unchanged', changes: [], why: null }
   })
+  return { plan: { ...plan, entries }, stalled }
+}
 
 /** Turns each of these services into an update. */
 export const withRepairs = (plan: ReleasePlan, repairs: Repairs): ReleasePlan => ({

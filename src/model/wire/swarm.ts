@@ -112,6 +112,8 @@ export interface RequestView {
   at: string
   /** The hash of the approved plan; null: any plan. */
   approve: string | null
+  /** Tags are resolved again. */
+  pull?: boolean
 }
 
 /** A requested sync and its outcome. */
@@ -121,6 +123,8 @@ export interface EndedRequestView {
   at: string
   /** The hash of the approved plan; null: any plan. */
   approve: string | null
+  /** Tags are resolved again. */
+  pull?: boolean
   endedAt: string
   outcome: 'applied' | 'unchanged' | 'changed' | 'refused' | 'failed'
   text: string

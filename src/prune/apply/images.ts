@@ -6,13 +6,22 @@ import { hasSameImage, imageOf, mayKeepCredentials } from '../../model/prune/ima
 import type { NamedSpec } from '../../providers/swarm/index.ts'
 import type { RecordsContext } from '../records/write.ts'
 
+interface Replaced {
+  spec: JsonMap
+  refresh: boolean
+  /** The declared image as the service had it before. It is used if the lookup fails. */
+  earlier: string | undefined
+}
+
 export interface Images {
   /** Why credentials for these images cannot be read; empty if they can, or if none are configured. */
   problems(images: readonly string[]): Promise<string[]>
   /** The image with its digest. Null if it was not resolved; the reason is added to the warnings. */
   pin(image: string): Promise<string | null>
+  /** Why the image cannot be looked up; null if it can, or if no registry is consulted. */
+  failure(image: string): Promise<string | null>
   /** What to send for a declared service. `live` is the spec being replaced, whose image is kept unless it changes or `refresh` is set. */
-  request(declared: NamedSpec, live?: { spec: JsonMap; refresh: boolean }): Promise<{ spec: NamedSpec; registryAuth: string | undefined }>
+  request(declared: NamedSpec, live?: Replaced): Promise<{ spec: NamedSpec; registryAuth: string | undefined }>
 }
 
 const once = <T>(work: (key: string) => Promise<T>): ((key: string) => Promise<T>) => {
@@ -30,11 +39,15 @@ const withImage = (spec: NamedSpec, image: string): NamedSpec => {
   return { ...spec, TaskTemplate: { ...task, ContainerSpec: { ...task['ContainerSpec'], Image: image } } }
 }
 
-/** @param logins undefined: no registry is consulted */
+/**
+ * @param logins undefined: no registry is consulted
+ * @param pinned the images that this sync has already resolved, each with its digest. Later results are added
+ */
 export const createImages = (
   { swarm, signal }: Pick<RecordsContext, 'swarm' | 'signal'>,
   logins: Logins | undefined,
   warnings: string[],
+  pinned = new Map<string, string>(),
 ): Images => {
   const none: Login = { kind: 'none' }
   const loginAt = once(async (registry) => (await logins?.(registry, signal)) ?? none)
@@ -42,18 +55,30 @@ export const createImages = (
     const registry = registryOf(image)
     return registry === null ? none : loginAt(registry)
   }
-  const pin = once(async (image): Promise<string | null> => {
-    if (logins === undefined || registryOf(image) === null) return null
+  const failure = once(async (image): Promise<string | null> => {
+    if (pinned.has(image) || logins === undefined || registryOf(image) === null) return null
     const login = await loginFor(image)
     const { header, secrets } = login.kind === 'found' ? login : { header: undefined, secrets: [] }
     const digest = await swarm.imageDigest(image, { signal, registryAuth: header })
-    if (digest.kind === 'present') return image.includes('@') ? image : `${image}@${digest.object}`
-    const why = secrets.reduce((text, secret) => text.replaceAll(secret, '***'), digest.error).replaceAll(/\s+/g, ' ')
-    warnings.push(`warning: the registry lookup of image ${image} failed, so each node resolves it independently (${why.trim()})`)
+    if (digest.kind !== 'present')
+      return secrets
+        .reduce((text, secret) => text.replaceAll(secret, '***'), digest.error)
+        .replaceAll(/\s+/g, ' ')
+        .trim()
+    pinned.set(image, image.includes('@') ? image : `${image}@${digest.object}`)
     return null
   })
+  const pin = once(async (image): Promise<string | null> => {
+    const why = await failure(image)
+    if (why !== null)
+      warnings.push(`warning: the registry lookup of image ${image} failed, so each node resolves it independently (${why})`)
+    return pinned.get(image) ?? null
+  })
+  const resolve = async (image: string, earlier: string | undefined): Promise<string> =>
+    earlier !== undefined && (await failure(image)) !== null ? earlier : ((await pin(image)) ?? image)
   return {
     pin,
+    failure,
     async problems(images) {
       const problems = new Set<string>()
       for (const image of images) {
@@ -69,7 +94,7 @@ export const createImages = (
       const keeps = live !== undefined && !live.refresh && hasSameImage(live.spec, wanted)
       const otherwise = live === undefined || mayKeepCredentials(live.spec, wanted) ? undefined : anonymousHeader
       return {
-        spec: withImage(declared, keeps ? imageOf(live.spec) : ((await pin(image)) ?? image)),
+        spec: withImage(declared, keeps ? imageOf(live.spec) : await resolve(image, live?.earlier)),
         registryAuth: login.kind === 'found' ? login.header : otherwise,
       }
     },

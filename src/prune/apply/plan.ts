@@ -1,5 +1,5 @@
 /** Compares one release with the observed state: what an apply would do, and its sync, drift and health. It makes no calls. */
-import type { ReleasePlan } from '../../model/prune/diff/plan.ts'
+import { isWriting, type ReleasePlan } from '../../model/prune/diff/plan.ts'
 import { driftOf, noDrift, type Drift } from '../../model/prune/drift.ts'
 import { healthOf, type ReleaseHealth } from '../../model/prune/health.ts'
 import { asDeclared, digestless, readManifest } from '../../model/prune/manifest.ts'
@@ -9,7 +9,6 @@ import type { Versionable } from '../../model/prune/swarm/types.ts'
 import type { Observation } from './observe.ts'
 import { declaredBy, isRecorded, situationOf, type PlanInput, type Situation } from './situation.ts'
 import { whyRefused } from './why-refused.ts'
-import { resumeWarnings } from '../../model/prune/repair.ts'
 
 export type { PlanInput }
 
@@ -38,7 +37,10 @@ export interface PlannedRelease {
   unclaimed: boolean
   /** Doubts about its records, and what could not be compared. */
   notes: string[]
-  warnings: string[]
+  /** For each change that is left out because its service is stalled, the reason. */
+  stalled: string[]
+  /** An apply has done everything else. */
+  isOnlyStalled: boolean
 }
 
 export const planFor = (observation: Observation, input: PlanInput): PlannedRelease => {
@@ -59,7 +61,8 @@ export const planFor = (observation: Observation, input: PlanInput): PlannedRele
     broken: situation.repairs.size > 0,
     refusals: whyRefused(situation, input),
     unclaimed: records?.revisions.length ? declaredButUnclaimed(records.stamp, isRecorded(situation) === 'whole') : false,
-    warnings: resumeWarnings(plan, observed, observation.releases.tasksOf),
+    stalled: [...situation.stalled.values()],
+    isOnlyStalled: situation.stalled.size > 0 && situation.newest?.body.manifest === situation.manifest && !plan.entries.some(isWriting),
     notes: [
       ...(records?.doubts.map((doubt) => doubt.why) ?? []),
       // Objects that could not be compared completely, and stalled updates.
@@ -71,7 +74,7 @@ export const planFor = (observation: Observation, input: PlanInput): PlannedRele
 const syncOf = (situation: Situation, input: PlanInput): Sync =>
   input.records === null ? 'unknown' : isRecorded(situation) === 'whole' ? 'synced' : 'out-of-sync'
 
-const driftIn = ({ records, current, newest, observed }: Situation, observation: Observation, input: PlanInput): Drift => {
+const driftIn = ({ records, current, newest, observed, plan }: Situation, observation: Observation, input: PlanInput): Drift => {
   if (input.records === null) return { ...noDrift, state: 'unknown', unknown: ['the records could not be read'] }
   if (records === null || newest === null) return noDrift
   if (current === null || newest.number !== current.number)
@@ -83,6 +86,7 @@ const driftIn = ({ records, current, newest, observed }: Situation, observation:
     claims: declaredBy(current),
     manifest: readManifest(current.body.manifest),
     observed,
+    pruned: plan.entries.flatMap((one) => (input.pruneResources && one.action === 'delete' && !one.isAdoptedSecret ? (one.id ?? []) : [])),
     networkName: observation.releases.networkName,
     comparable: (service, spec, recorded) => {
       const seen = asDeclared(spec, records.release, service, input.signer.digest)

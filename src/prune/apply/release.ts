@@ -7,11 +7,13 @@ import { isWriting } from '../../model/prune/diff/plan.ts'
 import type { OldVolumes } from '../../model/prune/diff/volumes.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
 import { retriesPull, withRepairs, type Repairs } from '../../model/prune/repair.ts'
+import type { DroppedServices } from '../../model/prune/swarm/dropped.ts'
 import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { checkWriters, type WriterScope } from '../loop/writers.ts'
 import { deployRecorded } from '../records/deploy.ts'
 import { confirmSwarm, type RecordsContext, type WriteFailure } from '../records/write.ts'
+import { createPlacer, type Binder } from './bind.ts'
 import { plannedClaims } from './claims.ts'
 import { createImages, type Images } from './images.ts'
 import type { Logins } from '../../lib/docker/logins.ts'
@@ -29,6 +31,8 @@ export interface ApplyInput {
   /** Rendered without ownership labels (`stamp: null`). They are added here, once the release has its uid. */
   objects: ReleaseObjects
   oldVolumes?: OldVolumes | undefined
+  /** Missing: services keep their bindings, and get no new ones. */
+  binder?: Binder | undefined
   /** What the application and its neighbours declare. Missing: only this release. */
   writerScope?: WriterScope
   /** How many revisions to keep; 0 keeps all. */
@@ -37,6 +41,12 @@ export interface ApplyInput {
   drift: 'repair' | 'converge' | 'leave'
   /** Registry credentials. If absent, no registry is consulted and tags are not resolved. */
   logins?: Logins | undefined
+  /** The images that this sync has already resolved, each with its digest. */
+  pinned?: Map<string, string> | undefined
+  /** The services to update because their tag resolves to another digest. */
+  pull?: readonly string[]
+  /** Those that yield their ports to a successor. */
+  dropped?: DroppedServices
   /** Applies only the plan with this hash. Null applies whatever the fresh plan is. */
   approved: string | null
 }
@@ -58,16 +68,20 @@ const leaseLost = { kind: 'lost', why: 'the controller lease on the Swarm was lo
 /** Only a manual apply overrides a rollback or retries a pull. */
 const chooseRepairs = async (
   situation: Situation,
-  { drift, objects }: ApplyInput,
+  { drift, objects, pull = [] }: ApplyInput,
   images: Images,
 ): Promise<{ repairs: Repairs; stalled: string[] }> => {
   const repairs = new Map([...situation.repairs].filter(([, { cause }]) => drift === 'repair' || cause === 'reference'))
   const stalled: string[] = []
   for (const { Name: name, TaskTemplate: task } of objects.services) {
+    if (pull.includes(name)) {
+      repairs.set(name, { cause: 'pull' })
+      continue
+    }
     const repair = repairs.get(name)
     if (repair?.cause !== 'pull' || retriesPull(repair, await images.pin(task.ContainerSpec.Image))) continue
     repairs.delete(name)
-    if (repair.stalled) stalled.push(`service ${name}: ${repair.stalled.why}`)
+    if (repair.stalled && !situation.stalled.has(name)) stalled.push(`service ${name}: ${repair.stalled.why}`)
   }
   return { repairs, stalled }
 }
@@ -81,19 +95,19 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   const confirmed = await confirmSwarm(context)
   if (confirmed.kind !== 'done') return confirmed
   const { clusterId, controllerId, signer } = context
-  const { application, objects, oldVolumes } = input
+  const { application, objects, oldVolumes, dropped = new Map() } = input
   const asked = { clusterId, controllerId, signer, application, objects, oldVolumes, records: read.records }
   const situation = situationOf(observation, asked)
   if (input.approved !== null && input.approved !== situation.hash) return { kind: 'changed', hash: situation.hash }
   const writes = [servicesToWrite(situation.objects, situation.plan)]
   const scope = input.writerScope ?? { controllerId, own: [objects], others: [] }
   const writers = checkWriters(situation.objects, situation.plan, { ...scope, observation, records: read.records.releases })
-  const conflicts = [...portRefusals({ writes, swarm: observation.objects, dropped: new Map() }).flat(), ...writers.refusals]
+  const conflicts = [...portRefusals({ writes, swarm: observation.objects, dropped }).flat(), ...writers.refusals]
   const why = [...whyRefused(situation, asked), ...conflicts.map(({ text }) => text), ...writers.waits]
   if (why.length > 0) return { kind: 'refused', why }
   if (input.approved === null && adopts(situation.diff)) return { kind: 'refused', why: [needsApproval] }
   const notes: string[] = []
-  const images = createImages(context, input.logins, notes)
+  const images = createImages(context, input.logins, notes, input.pinned)
   const { repairs, stalled } = await chooseRepairs(situation, input, images)
   const plan = withRepairs(situation.diff, repairs)
   const report: ReleaseNotes = {
@@ -131,6 +145,8 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
         uid,
         situation: { ...situation, plan, repairs },
         images,
+        dropped,
+        placer: createPlacer(context, observation, input.binder),
         writing,
         exactly: input.approved !== null,
         report,

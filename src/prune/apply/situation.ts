@@ -3,13 +3,13 @@ import type { BoundClaim } from '../../model/prune/claims.ts'
 import { activeClaims } from '../../model/prune/claims.ts'
 import { planRelease, type OnRecord, type ReleasePlan } from '../../model/prune/diff/plan.ts'
 import { planHash } from '../../model/prune/diff/plan-hash.ts'
-import type { Observed } from '../../model/prune/diff/observed.ts'
+import type { LiveTask, Observed } from '../../model/prune/diff/observed.ts'
 import { blockChangedVolumes, type DeployedSpec, type OldVolumes } from '../../model/prune/diff/volumes.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import { currentOf, newestOf } from '../../model/prune/history.ts'
 import { asDeclared, digestless, manifestText, readManifest, sameService, type Manifest } from '../../model/prune/manifest.ts'
 import { ownerId } from '../../model/prune/owner.ts'
-import { repairsOf, withShownRepairs, type Repairs } from '../../model/prune/repair.ts'
+import { repairsOf, withoutStalled, withShownRepairs, type Repairs } from '../../model/prune/repair.ts'
 import { keepForRollback } from '../../model/prune/rollback.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import type { ReleaseObjects, Versionable } from '../../model/prune/swarm/types.ts'
@@ -31,6 +31,8 @@ export interface PlanInput {
   /** Computes the keyed digests. */
   signer: Signer
   oldVolumes?: OldVolumes | undefined
+  /** `syncPolicy.pruneResources`. */
+  pruneResources?: boolean
 }
 
 export interface Situation {
@@ -56,6 +58,10 @@ export interface Situation {
   /** The plan without any repair. */
   diff: ReleasePlan
   repairs: Repairs
+  /** By service name, why its change is left out of the plan. */
+  stalled: ReadonlyMap<string, string>
+  /** Empty if they could not be listed. */
+  tasks: readonly LiveTask[]
   hash: string
   /** Whether exactly the declared spec was already applied to the service. */
   wasPushed: OnRecord['wasPushed']
@@ -86,6 +92,12 @@ const volumesOn = (one: ReleaseRecords | null): Map<string, 'made' | 'begun'> =>
 /** The active claims that the revision itself declares. */
 export const declaredBy = (revision: RevisionRecord): BoundClaim[] =>
   activeClaims({ number: revision.number, claims: revision.body.claims, carried: [], objects: revision.objects })
+
+/** Gives each config and secret that is recorded under a versioned name such a name. */
+export const withRecordedVersions = (objects: ReleaseObjects, records: SwarmRecords, signer: Signer): ReleaseObjects => {
+  const claims = groupOf(records, objects.release, { signer }).flatMap((one) => newestOf(one.revisions)?.body.claims ?? [])
+  return withVersions(objects, signer.digest, (one) => one.name !== one.base || isVersionedIn(claims, one))
+}
 
 /** A config or secret gets a versioned name if it has one already, or if its content may differ from the object with its plain name. */
 export const situationOf = (observation: Observation, input: PlanInput): Situation => {
@@ -139,7 +151,8 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
     networkName: observation.releases.networkName,
   }
   const deployed = (): Iterable<DeployedSpec> => deployedSpecs(observed, records, signer)
-  const diff = blockChangedVolumes(planRelease(stamped, observed, uid, facts), objects, deployed, input.oldVolumes)
+  const whole = blockChangedVolumes(planRelease(stamped, observed, uid, facts), objects, deployed, input.oldVolumes)
+  const { plan: diff, stalled } = withoutStalled(whole, stamped, observed, observation.releases)
   const repairs = repairsOf(diff, observation.objects, observation.releases.tasksOf)
   const plan = keepForRollback(withShownRepairs(diff, repairs), observed)
   const hash = planHash({ clusterId: input.clusterId, owner, uid, manifestHash: sha256(manifest), plan })
@@ -158,6 +171,8 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
     plan,
     diff,
     repairs,
+    stalled,
+    tasks: observation.tasks.ok ? observation.tasks.list : [],
     hash,
     wasPushed: facts.wasPushed,
     networkName: observation.releases.networkName,

@@ -6,11 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { labelsFor } from '../../model/prune/adoption.ts'
 import { serviceChanges, wasRolledBack } from '../../model/prune/diff/compare.ts'
 import type { ListedKind, PlanEntry } from '../../model/prune/diff/plan.ts'
-import type { LiveObject } from '../../model/prune/diff/observed.ts'
+import { nameIn, type LiveObject } from '../../model/prune/diff/observed.ts'
 import { keepingTasks } from '../../model/prune/diff/service-write.ts'
 import { valueAt, type JsonMap } from '../../model/prune/document.ts'
 import type { Repair } from '../../model/prune/repair.ts'
-import { hasStalePorts } from '../../model/prune/swarm/published-ports.ts'
+import { asWritten, withoutOverlap } from '../../model/prune/swarm/binding.ts'
+import { hasStalePorts, sharesPort, withoutPortsOf } from '../../model/prune/swarm/published-ports.ts'
+import type { ServiceSpec } from '../../model/prune/swarm/types.ts'
 import { claimId, claimLabel, contentLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
 import type {
   CreateOutcome,
@@ -120,7 +122,7 @@ export const relabelObject = async (target: Target, entry: PlanEntry, labels: La
 const sameLabels = (a: Labels, b: Labels): boolean =>
   Object.keys(a).length === Object.keys(b).length && Object.entries(a).every(([key, value]) => b[key] === value)
 
-const updateText = (outcome: UpdateOutcome): string => {
+export const updateText = (outcome: UpdateOutcome): string => {
   switch (outcome.kind) {
     case 'updated':
       return 'updated'
@@ -138,7 +140,11 @@ const updateText = (outcome: UpdateOutcome): string => {
 export interface ServiceUpdate {
   /** With the ids of the objects that it uses. */
   spec: NamedSpec
+  /** Its binding. */
+  node: string | undefined
   images: Images
+  /** See `earlierImage`. */
+  earlierImage: string | undefined
   /** If set, the service is updated even if its spec matches or was rolled back. */
   repair: Repair | undefined
   networkName: (id: string) => string
@@ -173,9 +179,14 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
       if (matches(seen)) return done(id, null, notes)
       if (wasRolledBack(seen) && update.wasPushed(seen)) return { kind: 'rolled-back', id, notes }
     }
-    const { spec, registryAuth } = await update.images.request(update.spec, { spec: seen.Spec, refresh: update.repair?.cause === 'pull' })
+    const { spec, registryAuth } = await update.images.request(update.spec, {
+      spec: seen.Spec,
+      refresh: update.repair?.cause === 'pull',
+      earlier: update.earlierImage,
+    })
     if (!context.ownsLease()) return { kind: 'lost' }
-    const sent = update.repair === undefined ? (keepingTasks(seen.Spec, spec as JsonMap, update.networkName) as NamedSpec) : spec
+    const kept = update.repair === undefined ? keepingTasks(seen.Spec, spec as JsonMap, update.networkName) : (spec as JsonMap)
+    const sent = asWritten(kept, update.spec as JsonMap, update.node) as NamedSpec
     const outcome = await context.swarm.services.update(id, version ?? 0, withForceUpdate(sent, seen.Spec), {
       signal: context.signal,
       registryAuth,
@@ -192,6 +203,22 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
     }
     if (outcome.kind !== 'stale' || left <= 0) return failed(`failed to update service ${name}: ${updateText(outcome)}`)
   }
+}
+
+/** Takes from a dropped service the ports that its successor publishes. That restarts its tasks. */
+export const takePorts = async (context: RecordsContext, dropped: LiveObject, successor: ServiceSpec): Promise<ObjectOutcome> => {
+  const name = nameIn(dropped.Spec)
+  const now = await context.swarm.services.inspect(dropped.ID, context)
+  if (now.kind === 'absent') return done(dropped.ID, null)
+  if (now.kind === 'unknown') return failed(`service ${name} cannot be read: ${now.error}`)
+  const seen = liveService(now.object)
+  if (!sharesPort(seen, successor)) return done(seen.ID, null)
+  if (!context.ownsLease()) return { kind: 'lost' }
+  const spec = withoutOverlap(withoutPortsOf(seen, successor)) as NamedSpec
+  const outcome = await context.swarm.services.update(seen.ID, seen.Version?.Index ?? 0, spec, { signal: context.signal })
+  if (outcome.kind !== 'updated') return failed(`failed to take the port of the dropped service ${name}: ${updateText(outcome)}`)
+  await awaitReleasedPorts(context, seen, spec)
+  return done(seen.ID, 'updated', [`service ${successor.Name} took the port of the dropped service ${name}`])
 }
 
 const portPolls = 50

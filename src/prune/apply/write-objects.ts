@@ -1,24 +1,33 @@
 /** Writes a release's objects in dependency order: networks, configs, secrets, then the services that use them. */
 import { adoptedVolume, adopts } from '../../model/prune/adoption.ts'
-import { isWriting, type ListedKind, type PlannedKind } from '../../model/prune/diff/plan.ts'
+import { isWriting, type ListedKind, type PlanEntry, type PlannedKind } from '../../model/prune/diff/plan.ts'
 import { nameIn, type Listing, type LiveObject } from '../../model/prune/diff/observed.ts'
-import { orderByPorts, portHolders, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
+import { earlierImage } from '../../model/prune/image.ts'
+import { asWritten, boundNode } from '../../model/prune/swarm/binding.ts'
+import type { DroppedServices } from '../../model/prune/swarm/dropped.ts'
+import type { ServiceSpec } from '../../model/prune/swarm/types.ts'
+import { orderByPorts, portHolders, servicesToWrite, yieldingTo } from '../../model/prune/swarm/published-ports.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import { claimId } from '../../model/prune/swarm/stamp.ts'
 import { subnetsOf } from '../../model/prune/swarm/subnets.ts'
 import type { FileSpec, Labels, NamedSpec } from '../../providers/swarm/index.ts'
 import type { Applied } from '../records/deploy.ts'
 import type { RecordsContext } from '../records/write.ts'
+import { creationRank, type Placer } from './bind.ts'
 import type { Images } from './images.ts'
 import type { Situation } from './situation.ts'
 import { fileSpec, networkSpec, serviceSpec, type Ids } from './specs.ts'
-import { makeObject, relabelObject, updateService, type ObjectOutcome, type Target } from './write-object.ts'
+import { makeObject, relabelObject, takePorts, updateService, type ObjectOutcome, type Target } from './write-object.ts'
 
 export interface Writing {
   context: RecordsContext
   uid: string
   situation: Situation
   images: Images
+  placer: Placer
+  /** Those that yield their ports to a successor. */
+  dropped: DroppedServices
   /** If false, nothing is created or changed, and only the ids of existing objects are recorded. */
   writing: boolean
   /** Whether this exact plan was approved. If so, later changes are not overwritten. */
@@ -31,7 +40,7 @@ export interface Writing {
 const tries = 3
 
 export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 'lost' }> => {
-  const { context, uid, situation, report } = writing
+  const { context, uid, situation, placer, report } = writing
   const objects = stampObjects(situation.objects, { uid }, context.signer.digest)
   const made = new Map<string, string>()
   const ids = idsOf(situation)
@@ -39,9 +48,10 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
 
   const write = async (
     kind: ListedKind,
-    { Name: name, Labels: labels }: { Name: string; Labels: Labels },
+    named: { Name: string; Labels: Labels },
     make: () => NamedSpec | FileSpec,
   ): Promise<ObjectOutcome> => {
+    const { Name: name, Labels: labels } = named
     const entry = planned.get(`${kind} ${name}`)
     const target: Target = { context, uid, kind, name }
     if (entry === undefined) return { kind: 'failed', error: `the plan has no entry for ${kind} ${name}` }
@@ -53,19 +63,25 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
       (entry.action === 'adopt' && kind === 'network')
     )
       return { kind: 'done', id: entry.id ?? '', did: null, notes: [] }
-    if (entry.action === 'create') {
-      if (kind !== 'service') return makeObject(target, make())
-      const { spec, registryAuth } = await writing.images.request(make() as NamedSpec)
-      return makeObject(target, spec, registryAuth)
+    for (const holder of kind === 'service' ? yieldingTo(named as ServiceSpec, situation.swarm, writing.dropped) : []) {
+      const taken = await takePorts(context, holder, named as ServiceSpec)
+      if (taken.kind !== 'done') return taken
+      report.notes.push(...taken.notes)
     }
+    if (entry.action === 'create')
+      return kind === 'service' ? createService(writing, target, make() as JsonMap) : makeObject(target, make())
     if (!isWriting(entry)) return { kind: 'failed', error: `cannot apply ${kind} ${name}: ${entry.why ?? entry.action}` }
-    return kind === 'service'
-      ? updateService(target, entry, updateOf(writing, name, make() as NamedSpec))
-      : relabelObject(target, entry, labels)
+    return kind === 'service' ? changeService(writing, target, entry, make() as JsonMap) : relabelObject(target, entry, labels)
   }
   const live = situation.swarm.services
-  const { order } = orderByPorts(servicesToWrite(objects, situation.plan), portHolders(live.ok ? live.list : []))
-  const services = objects.services.toSorted((a, b) => order.indexOf(a.Name) - order.indexOf(b.Name))
+  const { order } = orderByPorts(
+    servicesToWrite(objects, situation.plan),
+    portHolders((live.ok ? live.list : []).filter(({ Spec }) => !writing.dropped.has(nameIn(Spec)))),
+  )
+  // A new service releases no port, so it can be created later.
+  const rank = (one: ServiceSpec): number =>
+    planned.get(`service ${one.Name}`)?.action === 'create' ? creationRank(one as unknown as JsonMap) : 0
+  const services = objects.services.toSorted((a, b) => rank(a) - rank(b) || order.indexOf(a.Name) - order.indexOf(b.Name))
   // Fixed subnets come first, or Swarm could choose one of them for another network.
   const networks = objects.networks.toSorted((a, b) => subnetsOf(b).length - subnetsOf(a).length)
   const steps: { kind: ListedKind; named: { Name: string; Labels: Labels }; make: () => NamedSpec | FileSpec }[] = [
@@ -86,20 +102,47 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
     made.set(claimId(uid, kind, named.Name), outcome.id)
     if (kind !== 'service') ids[kind].set(named.Name, outcome.id)
   }
+  await placer.bindStarted()
+  // The revision stays unfinished, so that the skipped changes do not count as deployed.
+  const skipped = [...situation.stalled].filter(([name]) => writing.writing && !situation.repairs.has(name))
+  if (skipped.length > 0) return { kind: 'failed', error: skipped.map(([, why]) => why).join('; ') }
   if (adopts(situation.plan))
     for (const { Name: name } of objects.volumes)
       if (planned.get(`volume ${name}`)?.action !== 'unchanged') made.set(claimId(uid, 'volume', name), adoptedVolume)
   return { kind: 'applied', made }
 }
 
-const updateOf = ({ situation, images, exactly }: Writing, name: string, spec: NamedSpec): Parameters<typeof updateService>[2] => ({
-  spec,
-  images,
-  repair: situation.repairs.get(name),
-  networkName: situation.networkName,
-  wasPushed: (seen) => situation.wasPushed(name, seen),
-  tries: exactly ? 0 : tries,
-})
+const createService = async ({ images, placer }: Writing, target: Target, declared: JsonMap): Promise<ObjectOutcome> => {
+  const placement = await placer.place(declared, undefined)
+  const { spec, registryAuth } = await images.request(declared as NamedSpec)
+  const outcome = await makeObject(target, asWritten(spec as JsonMap, declared, placement.node) as NamedSpec, registryAuth)
+  if (outcome.kind === 'done') await placer.written({ ID: outcome.id, Spec: declared }, placement)
+  return outcome
+}
+
+const changeService = async (writing: Writing, target: Target, entry: PlanEntry, declared: JsonMap): Promise<ObjectOutcome> => {
+  const { situation, images, placer, exactly } = writing
+  const { services } = situation.swarm
+  const live = (services.ok ? services.list : []).find(({ ID }) => ID === entry.id) as LiveObject
+  const placement = await placer.place(declared, live)
+  const prepared = await placer.prepare(live, placement, exactly ? entry.version : null)
+  if (prepared.kind === 'lost' || prepared.kind === 'failed') return prepared
+  const outcome = await updateService(target, prepared.kind === 'written' ? { ...entry, version: prepared.version } : entry, {
+    spec: declared as NamedSpec,
+    node: placement.node,
+    earlierImage: earlierImage(declared, live, situation.tasks),
+    images,
+    repair: situation.repairs.get(entry.name),
+    networkName: situation.networkName,
+    wasPushed: (seen) => situation.wasPushed(entry.name, seen),
+    // Swarm may change the version again while it carries out the first write.
+    tries: exactly && prepared.kind !== 'written' ? 0 : tries,
+  })
+  // A binding right after an update would end Swarm's watch over it, so one without a node is left to a later check.
+  if (outcome.kind === 'done')
+    await placer.written({ ID: live.ID, Spec: declared }, { node: placement.node }, boundNode(live.Spec) ?? placement.bindFirst)
+  return outcome
+}
 
 /** The ids of all observed objects with names that the release uses, including external ones. */
 const idsOf = ({ observed }: Situation): Ids => {

@@ -3,14 +3,14 @@ import type { Application } from '../../model/prune/app-set.ts'
 import { specHash } from '../../model/prune/application.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
-import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
+import { readObstacles } from '../../store/obstacles.ts'
 import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
 import type { Reach } from '../volumes/reach.ts'
 import { withReusedVolumes } from '../volumes/reused.ts'
 import type { LoopContext } from './context.ts'
 import type { Entry } from './entry.ts'
 import type { Leader } from './leader.ts'
-import { recordAdoptedRuns, reportMoves } from './moves.ts'
+import { reportMoves } from './placement.ts'
 import { planApplication, type PlannedApplication } from './plan.ts'
 import { keepsItsReleases, noteRenames } from './renames.ts'
 import type { Rendered } from './render.ts'
@@ -18,7 +18,7 @@ import { checkRollout, withServerHealth } from './rollout.ts'
 import type { Snapshot } from './snapshots.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
 import { noteDisposable, noteDropped } from './succession.ts'
-import { planWithVolumeNodes } from './writers.ts'
+import { readLocations } from './writers.ts'
 
 export interface PlanContext {
   loop: LoopContext
@@ -47,26 +47,26 @@ export const plannerFor =
     const { loop, swarms, leader, reach } = context
     const [now, snapshot] = await Promise.all([loop.store.now(), reading])
     const others = context.declared()
-    const plan = (locations?: VolumeLocations): Promise<PlannedApplication> =>
-      planWithOldVolumes(
-        (oldVolumes) =>
-          planApplication(application, rendered, snapshot, {
-            clusterId: place.clusterId,
-            controllerId: loop.controllerId,
-            signer: loop.identity.signer,
-            others: context.declared(),
-            rendered: context.rendered(place.clusterId),
-            oldVolumes,
-            locations,
-          }),
-        async (volume) => {
-          const writer = await swarms.writer(place, () => leader.isLeader(), entry.abort.signal)
-          if (writer.kind !== 'may') return { state: 'unknown', where: `the nodes were not checked: ${writer.why}` }
-          return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
-        },
-      )
-    const planned = await planWithVolumeNodes(plan, { store: loop.store, signal: entry.abort.signal, rendered }, place, snapshot)
-    await recordAdoptedRuns(loop.store, { swarm: place.swarm, clusterId: place.clusterId, signal: entry.abort.signal }, planned, snapshot)
+    const obstacles = await loop.store.read((session) => readObstacles(session, now))
+    const locations = await readLocations(loop.store, place, rendered, entry.abort.signal)
+    const planned = await planWithOldVolumes(
+      (oldVolumes) =>
+        planApplication(application, rendered, snapshot, {
+          clusterId: place.clusterId,
+          controllerId: loop.controllerId,
+          signer: loop.identity.signer,
+          others: context.declared(),
+          rendered: context.rendered(place.clusterId),
+          oldVolumes,
+          locations,
+          obstacles,
+        }),
+      async (volume) => {
+        const writer = await swarms.writer(place, () => leader.isLeader(), entry.abort.signal)
+        if (writer.kind !== 'may') return { state: 'unknown', where: `the nodes were not checked: ${writer.why}` }
+        return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
+      },
+    )
     await reportMoves(leader, application.name, planned)
     if (snapshot.records.kind === 'read')
       noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })

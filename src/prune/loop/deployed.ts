@@ -1,10 +1,17 @@
 /** What a snapshot shows of objects outside the releases that are being planned. */
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
-import { nameIn } from '../../model/prune/diff/observed.ts'
+import { labelOf, nameIn, type LiveObject } from '../../model/prune/diff/observed.ts'
 import type { ReleasePlan } from '../../model/prune/diff/plan.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
 import type { VolumeOwners } from '../../model/prune/swarm/allow.ts'
+import { staysWithData } from '../../model/prune/swarm/binding.ts'
+import { constraintsKey } from '../../model/prune/swarm/constraints.ts'
 import type { Dropped, DroppedServices } from '../../model/prune/swarm/dropped.ts'
+import { createdLabel } from '../../model/prune/swarm/stamp.ts'
 import { mountsOf } from '../../model/prune/sweep/node-volumes.ts'
+import { anonymousVolumesOf } from '../../model/prune/sweep/specs.ts'
+import type { UnitObject } from '../../model/prune/sweep/unit.ts'
+import { keptByLabel } from '../../model/prune/sweep/wanted.ts'
 import { claimsOf, type ReleaseRecords } from '../records/read.ts'
 import type { Snapshot } from './snapshots.ts'
 
@@ -29,23 +36,61 @@ export const deployedVolumes = (snapshot: Snapshot): Volumes => {
   return volumes
 }
 
+/** Whether a restart could cost the service its data. */
+const mayLoseData = (spec: JsonMap): boolean => anonymousVolumesOf(spec).length > 0 || (staysWithData(spec) && constraintsKey(spec) === '')
+
+interface DroppedInput {
+  policy: SyncPolicy
+  plans: readonly ReleasePlan[]
+  orphaned: readonly ReleaseRecords[]
+  /** Whether a hold or a freeze blocks the deletion of these objects of the release. */
+  isBlocked: (release: string, members: readonly UnitObject[], volumeNames: readonly string[]) => boolean
+}
+
 /** The services of an application's dropped releases and those that its plans no longer declare. */
-export const droppedServices = (
-  { observation }: Snapshot,
-  policy: SyncPolicy,
-  plans: readonly ReleasePlan[],
-  orphaned: readonly ReleaseRecords[],
-): DroppedServices => {
-  const when = policy.pruneFirst ? 'before-apply' : 'after-apply'
+export const droppedServices = ({ observation }: Snapshot, { policy, plans, orphaned, isBlocked }: DroppedInput): DroppedServices => {
+  const { services, secrets } = observation.objects
+  const liveOf = (members: readonly UnitObject[], listed: typeof services): LiveObject[] =>
+    listed.ok ? listed.list.filter(({ ID, Spec }) => members.some(({ id, name }) => name === nameIn(Spec) && ID === (id || ID))) : []
+  const inside = plans.map(({ release, entries }) => {
+    const members = entries.flatMap(({ kind, name, id, action }) =>
+      action === 'delete' && kind !== 'volume' ? [{ kind, name, id: id ?? '' }] : [],
+    )
+    return { release, members, volumes: [], isWhole: false, needsApproval: false }
+  })
+  const whole = orphaned.map((records) => {
+    const claims = claimsOf(records)
+    const members = claims.flatMap(({ kind, name, object }) => (kind === 'volume' ? [] : [{ kind, name, id: object ?? '' }]))
+    const volumes = claims.flatMap(({ kind, name }) => (kind === 'volume' && policy.pruneVolumes ? [name] : []))
+    const losesSecret = policy.pruneVolumes && liveOf(members, secrets).some(({ Spec }) => labelOf(Spec, createdLabel) === null)
+    const needsApproval = !policy.automated || losesSecret || (volumes.length > 0 && !policy.disposable)
+    return { release: records.release, members, volumes, isWhole: true, needsApproval }
+  })
+  const units = [...inside, ...whole]
+    .map((unit) => ({
+      ...unit,
+      live: liveOf(
+        unit.members.filter(({ kind }) => kind === 'service'),
+        services,
+      ),
+    }))
+    .filter(({ live }) => live.length > 0)
+  const isPruned = ({ isWhole }: { isWhole: boolean }): boolean => (isWhole ? policy.prune : policy.pruneResources)
+  // Several deletions at once may exceed the limits.
+  const isAlone = units.filter((unit) => isPruned(unit) && !(unit.isWhole && policy.disposable)).length <= 1
   const dropped = new Map<string, Dropped>()
-  for (const { kind, name, action } of plans.flatMap((plan) => plan.entries))
-    if (kind === 'service' && action === 'delete') dropped.set(name, { pruned: policy.pruneResources ? when : 'never' })
-  const { services } = observation.objects
-  for (const records of orphaned)
-    for (const { kind, name, object } of claimsOf(records)) {
-      const live = kind === 'service' && services.ok ? services.list.find(({ Spec }) => nameIn(Spec) === name) : undefined
-      if (live !== undefined && live.ID === (object ?? live.ID))
-        dropped.set(name, { pruned: policy.prune ? when : 'never', release: records.release })
-    }
+  for (const unit of units) {
+    const { release, members, volumes, live } = unit
+    const when = policy.pruneFirst ? 'before-apply' : 'after-apply'
+    const pruned = isPruned(unit) ? when : 'never'
+    const isKept = live.some(({ Spec }) => keptByLabel('service', Spec) !== null) || isBlocked(release, members, volumes)
+    const isRoutine = pruned === 'after-apply' && isAlone && !unit.needsApproval && !isKept
+    for (const { Spec } of live)
+      dropped.set(nameIn(Spec), {
+        pruned,
+        ...(unit.isWhole && { release }),
+        yieldsPorts: isRoutine && !mayLoseData(Spec),
+      })
+  }
   return dropped
 }

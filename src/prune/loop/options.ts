@@ -6,6 +6,8 @@ import type { Pruning, AppSetLocation } from './context.ts'
 export class PruneSettingsError extends Error {}
 
 export interface SwarmSetting {
+  /** Why its Engine must not be contacted. */
+  refusal?: string | undefined
   /** Its name in `destination.swarm`; `''` for the default Swarm. */
   name: string
   address: EngineAddress

@@ -9,19 +9,22 @@ import { planText } from '../../model/prune/diff/plan-text.ts'
 import type { OldVolumes } from '../../model/prune/diff/volumes.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import { healthReason, worst } from '../../model/prune/health.ts'
+import { newPitfalls } from '../../model/prune/pitfalls.ts'
 import { contested, type DeclaredRelease } from '../../model/prune/places.ts'
 import { volumeRefusals, type VolumeOwners } from '../../model/prune/swarm/allow.ts'
-import type { Refusal } from '../../model/prune/swarm/dropped.ts'
-import type { MoveWarning } from '../../model/prune/swarm/placement.ts'
+import type { DroppedServices, Refusal } from '../../model/prune/swarm/dropped.ts'
+import type { VolumeLocations } from '../../model/prune/swarm/placement.ts'
+import { checkPlacement, type PlacementReport } from '../../model/prune/swarm/placement-report.ts'
 import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import { subnetRefusals } from '../../model/prune/swarm/subnets.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { withVersions } from '../../model/prune/swarm/versions.ts'
-import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
+import type { Obstacles } from '../../store/obstacles.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
 import type { Signer } from '../records/keys.ts'
 import type { ReleaseRecords } from '../records/read.ts'
 import type { RenderedRelease } from '../render-releases.ts'
+import { obstacleTo } from '../sweep/context.ts'
 import { deployedVolumes, droppedServices } from './deployed.ts'
 import type { Snapshot } from './snapshots.ts'
 import { applicationBehind } from './ownership.ts'
@@ -29,17 +32,17 @@ import type { Rendered } from './render.ts'
 import type { PlanView, ReleasePlanView, ReleaseView } from './service.ts'
 import { checkWriters, type WriterInput, type WriterReport, type WriterScope } from './writers.ts'
 
-export interface PlannedPart extends RenderedRelease {
+export interface PlannedPart extends RenderedRelease, Pick<PlacementReport, 'bindings' | 'moves'>, Pick<WriterReport, 'emptied'> {
   planned: PlannedRelease
   notes: Note[]
+  /** `syncPolicy.pruneResources`. */
+  pruneResources: boolean
   /** Why the release must not be applied; empty if it may be. */
   refusals: string[]
   /** The live services that cause the refusals, and null for each refusal that has another cause. */
   refusalCauses: (string | null)[]
   /** Why its apply must wait for a volume; empty if it need not. */
   waits: string[]
-  /** Its services that have moved away from their data. */
-  moves: MoveWarning[]
 }
 
 export interface PlannedApplication {
@@ -55,6 +58,8 @@ export interface PlannedApplication {
   /** A deployed object is missing or changed. Rollbacks and extra objects do not count, because an apply cannot fix them. */
   repairable: boolean
   oldVolumes: OldVolumes | undefined
+  dropped: DroppedServices
+  locations: VolumeLocations | undefined
   writerScope: WriterScope
   refusals: string[]
 }
@@ -69,6 +74,7 @@ export interface PlanAround {
   rendered?: readonly ReleaseObjects[]
   oldVolumes?: OldVolumes
   locations?: VolumeLocations | undefined
+  obstacles?: Obstacles
 }
 
 const unclaimedNote = (application: string, release: string): Note => ({
@@ -85,12 +91,21 @@ interface Conflicts {
   claimed: string[]
   refusals: Refusal[]
   writers: WriterReport
+  placement: PlacementReport
 }
 
 const draftsOf = (application: Application, rendered: Rendered, snapshot: Snapshot, around: PlanAround): Draft[] => {
   const { clusterId, controllerId, signer, oldVolumes } = around
   const records = snapshot.records.kind === 'read' ? snapshot.records.records : null
-  const input = { clusterId, controllerId, application: application.name, records, signer, oldVolumes }
+  const input = {
+    clusterId,
+    controllerId,
+    application: application.name,
+    records,
+    signer,
+    oldVolumes,
+    pruneResources: application.syncPolicy.pruneResources,
+  }
   return rendered.releases.map((one) => ({ ...one, planned: planFor(snapshot.observation, { ...input, objects: one.objects }) }))
 }
 
@@ -122,6 +137,7 @@ const conflictsOf = (
     swarm: snapshot.observation.objects,
     dropped: writerInput.dropped,
   })
+  const { objects: live, tasks } = snapshot.observation
   const newNetworks = drafts.map(({ objects, planned }) => networksToCreate(objects, planned.plan))
   return drafts.map(({ entry, objects, planned }, index) => {
     const rivals = twice.find((each) => each.clusterId === clusterId && each.release.toLowerCase() === entry.name.toLowerCase())
@@ -132,15 +148,26 @@ const conflictsOf = (
     const subnets = subnetRefusals(newNetworks[index] ?? [], newNetworks.slice(0, index).flat())
     const volumes = volumeRefusals(objects, application.allow, owners)
     const writers = checkWriters(objects, planned.plan, writerInput)
-    const refusals = [...[...subnets, ...volumes].map((text) => ({ text })), ...(portClashes[index] ?? []), ...writers.refusals]
-    return { claimed, refusals, writers }
+    const placement = checkPlacement(objects, planned.plan, {
+      services: live.services,
+      tasks,
+      locations: around.locations,
+      policy: application.syncPolicy,
+    })
+    const refusals = [
+      ...[...subnets, ...volumes, ...placement.refusals].map((text) => ({ text })),
+      ...(portClashes[index] ?? []),
+      ...writers.refusals,
+    ]
+    return { claimed, refusals, writers, placement }
   })
 }
 
 const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { observation }: Snapshot, signer: Signer): PlannedPart => {
   const { entry, planned } = draft
-  const { claimed, writers } = conflicts
-  const refused = [...new Set([...planned.refusals, ...conflicts.refusals.map(({ text }) => text)])]
+  const { claimed, writers, placement } = conflicts
+  const pitfalls = planned.sync === 'synced' ? [] : newPitfalls(draft.pitfalls, observation.objects).map(({ fault }) => faultLine(fault))
+  const refused = [...new Set([...planned.refusals, ...pitfalls, ...conflicts.refusals.map(({ text }) => text)])]
   const oldRecords = observation.releases.swarmcliRecords(entry.name)
   const warnings = [...oldControllerWarning(entry.name, oldRecords), ...draft.warnings.map(faultLine)]
   const refusals = [...claimed, ...refused]
@@ -150,8 +177,8 @@ const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { 
     ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
     ...(planned.unclaimed ? [unclaimedNote(application.name, entry.name)] : []),
     ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
-    ...writers.warnings.map((text): Note => ({ code: 'warning', topic: 'volume', text })),
-    ...[...planned.warnings, ...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
+    ...[...placement.warnings, ...writers.warnings].map((text): Note => ({ code: 'warning', topic: 'volume', text })),
+    ...[...planned.stalled, ...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
   ]
   const objects = withVersions(draft.objects, signer.digest, ({ kind, base }) =>
     planned.versioned.some((each) => each.kind === kind && each.base === base),
@@ -159,7 +186,25 @@ const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { 
   const refusalCauses = refusals.flatMap(
     (refusal): readonly (string | null)[] => conflicts.refusals.find(({ text }) => text === refusal)?.causedBy ?? [null],
   )
-  return { ...draft, objects, notes, refusals, refusalCauses, waits: writers.waits, moves: writers.moves }
+  const services = planned.health.services.map((one) =>
+    one.health === 'degraded' ? { ...one, why: placement.away.get(one.service) ?? one.why } : one,
+  )
+  const { waits, emptied } = writers
+  const { bindings, moves } = placement
+  const explained = { ...planned, health: { ...planned.health, services } }
+  return {
+    ...draft,
+    planned: explained,
+    objects,
+    notes,
+    pruneResources: application.syncPolicy.pruneResources,
+    refusals,
+    refusalCauses,
+    waits,
+    emptied,
+    bindings,
+    moves,
+  }
 }
 
 export const planApplication = (
@@ -168,17 +213,18 @@ export const planApplication = (
   snapshot: Snapshot,
   around: PlanAround,
 ): PlannedApplication => {
-  const { clusterId, controllerId, signer, locations } = around
+  const { clusterId, controllerId, signer, locations, obstacles } = around
   const records = snapshot.records.kind === 'read' ? snapshot.records.records.releases : null
   const drafts = draftsOf(application, rendered, snapshot, around)
   const orphaned = orphanedOf(application, rendered, records ?? [], controllerId)
   const others = around.others.filter((one) => one.application !== application.name && one.clusterId === clusterId)
-  const dropped = droppedServices(
-    snapshot,
-    application.syncPolicy,
-    drafts.map(({ planned }) => planned.plan),
-    orphaned.filter(({ release }) => !others.some((one) => one.release === release)),
-  )
+  const dropped = droppedServices(snapshot, {
+    policy: application.syncPolicy,
+    plans: drafts.map(({ planned }) => planned.plan),
+    orphaned: orphaned.filter(({ release }) => !others.some((one) => one.release === release)),
+    isBlocked: (release, members, volumeNames) =>
+      obstacles === undefined || obstacleTo({ clusterId, release }, { members, volumeNames, createdAt: 0 }, obstacles) !== null,
+  })
   const writerScope = { controllerId, own: rendered.releases.map((one) => one.objects), others }
   const writerInput = { ...writerScope, observation: snapshot.observation, records: records ?? [], dropped, locations }
   const conflicts = conflictsOf(application, drafts, snapshot, around, writerInput)
@@ -194,6 +240,8 @@ export const planApplication = (
     ]),
     parts,
     oldVolumes: around.oldVolumes,
+    dropped,
+    locations,
     writerScope,
     orphaned: orphaned.map((one) => one.release),
     sync: records === null ? 'unknown' : syncOf(planned.map((one) => one.sync)),
@@ -208,11 +256,11 @@ export const planApplication = (
 export const imagesToDeploy = (parts: readonly PlannedPart[]): string[] =>
   parts.flatMap(({ objects, planned }) => servicesToWrite(objects, planned.plan).map((one) => one.TaskTemplate.ContainerSpec.Image))
 
-const actionOf = ({ planned, refusals }: PlannedPart): ReleasePlanView['action'] => {
+const actionOf = ({ planned, refusals, bindings }: PlannedPart): ReleasePlanView['action'] => {
   if (refusals.length > 0) return 'refused'
   if (planned.sync === 'unknown') return 'unknown'
   const writes = planned.plan.entries.some((one) => one.restarts || ['create', 'update', 'adopt'].includes(one.action))
-  if (planned.sync === 'synced' && !writes) return 'unchanged'
+  if (planned.sync === 'synced' && !writes && bindings.length === 0) return 'unchanged'
   return planned.revision === null ? 'install' : 'upgrade'
 }
 
@@ -234,7 +282,7 @@ export const releasePlanView = (part: PlannedPart): ReleasePlanView => {
     missing: planned.plan.missing,
     unknown: planned.plan.unknown,
     notes,
-    text: planText(planned.plan) + notes.map(({ code, text }) => (code === 'warning' ? `. warning   ${text}\n` : '')).join(''),
+    text: planText(planned.plan, part) + notes.map(({ code, text }) => (code === 'warning' ? `. warning   ${text}\n` : '')).join(''),
   }
 }
 

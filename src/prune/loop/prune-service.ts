@@ -6,7 +6,6 @@ import { LeaseholdError } from '../../model/errors.ts'
 import type { Application } from '../../model/prune/app-set.ts'
 import type { OldVolume } from '../../model/prune/diff/volumes.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
-import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
 import {
   applicationRow,
   appSetRow,
@@ -17,19 +16,21 @@ import {
   type ApplicationRow,
 } from '../../store/prune/applications.ts'
 import { prunedByApplication } from '../../store/prune/removals.ts'
+import { readObstacles } from '../../store/obstacles.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { AppSetKeeper } from './app-set.ts'
 import type { LoopContext } from './context.ts'
 import type { DeclaredFrom } from '../../model/prune/holds.ts'
 import { historyOf } from './history.ts'
-import { imagesToDeploy, planApplication, planView, type PlannedApplication } from './plan.ts'
+import { missingImages } from './preflight.ts'
+import { imagesToDeploy, planApplication, planView } from './plan.ts'
 import { renderApplication } from './render.ts'
 import type { PlanAnswer, PruneService, RequestView, StatusView } from './service.ts'
 import type { Sources } from './sources.ts'
 import type { FoundSwarm, Swarms } from './swarm-place.ts'
 import { about } from './status-events.ts'
 import { applicationView, diffView, passes, statusView } from './views.ts'
-import { planWithVolumeNodes } from './writers.ts'
+import { readLocations } from './writers.ts'
 import { createImages } from '../apply/images.ts'
 import { sweepOfApplication } from '../sweep/views.ts'
 import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
@@ -118,18 +119,20 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     const around = { clusterId, controllerId, signer: identity.signer, others }
     const snapshot = await snapshots.after(askedMs)
     const readOnly = { ...around, swarm, signal, trustedKeys: [], epoch: 0, ownsLease: () => false, now: () => store.now() }
-    const plan = (locations?: VolumeLocations): Promise<PlannedApplication> =>
-      planWithOldVolumes(
-        (oldVolumes) => planApplication(application, rendered.rendered, snapshot, { ...around, oldVolumes, locations }),
-        async (volume) => {
-          const old = await findOldVolume(parts.reach, readOnly, snapshot.observation.tasks, volume)
-          return old.state === 'unknown' ? lastCheckOf(row, volume.name) : old
-        },
-      )
-    const planned = await planWithVolumeNodes(plan, { store, signal, rendered: rendered.rendered }, found.place, snapshot)
+    const now = await store.now()
+    const obstacles = await store.read((session) => readObstacles(session, now))
+    const locations = await readLocations(store, found.place, rendered.rendered, signal)
+    const planned = await planWithOldVolumes(
+      (oldVolumes) => planApplication(application, rendered.rendered, snapshot, { ...around, oldVolumes, locations, obstacles }),
+      async (volume) => {
+        const old = await findOldVolume(parts.reach, readOnly, snapshot.observation.tasks, volume)
+        return old.state === 'unknown' ? lastCheckOf(row, volume.name) : old
+      },
+    )
     const images = createImages({ swarm, signal }, context.logins?.(application.registryAuth), [])
     const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned.parts)))]
-    const now = await store.now()
+    for (const part of planned.parts)
+      for (const text of await missingImages(images, part, planned, snapshot.observation)) part.notes.push({ code: 'warning', text })
     return { kind: 'plan', plan: planView(application, await withReusedVolumes(context, { ...planned, refusals }, snapshot, now), now) }
   }
 
@@ -161,7 +164,9 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
       const row = await rowOf(name)
       return overrideBlock(store, await status(), actor, row, reason)
     },
-    async apply(name, { approve, actor }) {
+    async apply(name, { approve, pull, actor }) {
+      if (pull && approve !== undefined)
+        throw new LeaseholdError('bad_request', 'pull cannot be combined with approve, because a plan does not show the digests of tags')
       if (approve !== undefined && !/^[0-9a-f]{64}$/.test(approve))
         throw new LeaseholdError('bad_request', `"${approve.slice(0, 100)}" is not a plan hash: use the 64 hex digits shown in the plan`)
       await rowOf(name)
@@ -169,8 +174,15 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
         const row = await lockApplication(tx, controllerId, name)
         if (row === undefined || row.state === 'draining') return null
         const waiting = row.request === null ? null : (JSON.parse(row.request) as RequestView)
-        if (waiting !== null && waiting.approve === (approve ?? null)) return { request: waiting, coalesced: true }
-        const request: RequestView = { id: `rq_${uuidv7Hex(tx.now)}`, by: actor.name, at: tx.now, approve: approve ?? null }
+        if (waiting !== null && waiting.approve === (approve ?? null) && (waiting.pull || !pull))
+          return { request: waiting, coalesced: true }
+        const request: RequestView = {
+          id: `rq_${uuidv7Hex(tx.now)}`,
+          by: actor.name,
+          at: tx.now,
+          approve: approve ?? null,
+          ...(pull && { pull }),
+        }
         await requestSync(tx, controllerId, name, JSON.stringify(request))
         await auditOperator(tx, actor, { project: null, scope: null }, { action: 'application-request', application: name, ...request })
         await appendEvents(tx, [event(tx, 'application.requested', { plan: request.approve }, about(name, actor.name))])

@@ -6,25 +6,30 @@ import { auditOperator } from '../../engine/operator-audit.ts'
 import { event, systemActor } from '../../engine/record.ts'
 import { errorText } from '../../lib/redact.ts'
 import { adopts } from '../../model/prune/adoption.ts'
-import { decideSync, nextReconcileMs, type RequestOutcome } from '../../model/prune/application.ts'
+import { decideSync, nextReconcileMs } from '../../model/prune/application.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import { unknownRollout } from '../../model/prune/rollout/types.ts'
+import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { endRequest, saveApplication } from '../../store/prune/applications.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
 import { createImages } from '../apply/images.ts'
+import { withRecordedVersions } from '../apply/situation.ts'
 import { obstacleTo } from '../sweep/context.ts'
 import { plannerFor, type CurrentPlan, type PlanContext } from './current-plan.ts'
+import { outcomeEnd, waitingEnd, type End } from './end.ts'
 import { statusOf, type Entry, type Shown } from './entry.ts'
-import { imagesToDeploy, releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
+import { preflight } from './preflight.ts'
+import { releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
+import { binderFor, bindServices, withBindings } from './placement.ts'
 import { renderApplication } from './render.ts'
 import type { EndedRequestView, RequestView } from './service.ts'
 import type { Sources } from './sources.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
 import { about, statusEvents, newlyUnhealthy, synced, syncStarted } from './status-events.ts'
-import { applyWaves, type WavesOutcome } from './waves.ts'
+import { applyWaves, type WavesInput, type WavesOutcome } from './waves.ts'
 import type { Sweeper } from '../sweep/index.ts'
 import { noteSteady } from './rollout.ts'
 
@@ -40,20 +45,6 @@ export interface ReconcileContext extends PlanContext {
 
 /** Another process is now active, so this one must report nothing more. */
 class LeadershipLostError extends Error {}
-
-interface End {
-  outcome: RequestOutcome
-  text: string
-  /** Counts as a failure of the application, and is shown as its error. */
-  failed: boolean
-  faults?: readonly Fault[]
-  /** The request stays pending. */
-  held?: true
-  /** The next reconciliation is due at once. */
-  again?: true
-  /** The commit whose apply waits for prune. */
-  prunesFirstAt?: string
-}
 
 /** Writes the status, events and audit records of one step in one transaction. @throws HoldLostError */
 const record = async (
@@ -116,23 +107,6 @@ const failedShown = (shown: Shown, planned: PlannedApplication | null, resolved:
   resolved,
 })
 
-const outcomeEnd = (outcome: WavesOutcome): End => {
-  switch (outcome.kind) {
-    case 'applied':
-      return { outcome: 'applied', text: outcome.summary.join('; '), failed: false }
-    case 'unchanged':
-      return { outcome: 'unchanged', text: outcome.summary.join('; ') || 'no changes to apply', failed: false }
-    case 'changed':
-      return { outcome: 'changed', text: 'the Swarm changed after planning; nothing was applied', failed: false, again: true }
-    case 'refused':
-      return { outcome: 'refused', text: outcome.why, failed: true }
-    case 'failed':
-      return { outcome: 'failed', text: [...outcome.summary, outcome.error].join('; '), failed: true }
-    case 'hurried':
-      return { outcome: 'failed', text: 'superseded by a newer request while queued', failed: false, held: true, again: true }
-  }
-}
-
 const finish = async (context: ReconcileContext, entry: Entry, request: string | null, end: End, syncedNow: boolean): Promise<void> => {
   const { application, shown } = entry
   const failures = end.failed ? shown.failures + 1 : 0
@@ -159,6 +133,8 @@ const finish = async (context: ReconcileContext, entry: Entry, request: string |
   const written = await context.leader.write(async (tx, holding) => {
     await saveApplication(tx, holding, statusOf({ ...entry, shown: next, running: null }))
     const events = statusEvents(tx, application.name, before, next)
+    if (end.waits && before.error !== end.text)
+      events.push(event(tx, 'application.sync-waiting', { why: end.text }, about(application.name)))
     if (asked !== null && request !== null) {
       const ended: EndedRequestView = { ...asked, endedAt: tx.now, outcome: end.outcome, text: end.text }
       await endRequest(tx, holding, application.name, request, JSON.stringify(ended))
@@ -171,6 +147,11 @@ const finish = async (context: ReconcileContext, entry: Entry, request: string |
   entry.shown = next
 }
 
+const warningsOf = ({ parts }: PlannedApplication): string[] =>
+  parts
+    .filter((part) => part.planned.sync !== 'synced')
+    .flatMap(({ notes }) => notes.flatMap(({ code, text }) => (code === 'warning' ? [text] : [])))
+
 const apply = async (
   context: ReconcileContext,
   entry: Entry,
@@ -178,6 +159,7 @@ const apply = async (
   planned: PlannedApplication,
   request: RequestView | null,
   writer: Extract<Awaited<ReturnType<Swarms['writer']>>, { kind: 'may' }>,
+  lookups: Pick<WavesInput, 'pinned' | 'pull'>,
 ): Promise<{ end: End; outcome: WavesOutcome; passed: ReadonlySet<string> }> => {
   const { application } = entry
   const { name, syncPolicy } = application
@@ -205,8 +187,10 @@ const apply = async (
       null,
   )
   const passed = new Set<string>()
-  const outcome = await context.swarms.during(place, () =>
-    applyWaves(writer.context, {
+  const binder = binderFor(context.leader, name, planned)
+  const outcome = await context.swarms.during(place, async () => {
+    const bound = await bindServices(writer.context, binder, planned)
+    const waves = await applyWaves(writer.context, {
       application: name,
       commit: planned.commit,
       parts: planned.parts,
@@ -216,6 +200,9 @@ const apply = async (
       exactly: request !== null && request.approve !== null,
       oldVolumes: planned.oldVolumes,
       writerScope: planned.writerScope,
+      binder,
+      ...lookups,
+      dropped: new Map([...planned.dropped].filter(([, one]) => one.yieldsPorts)),
       history: entry.rolloutHistory,
       passed,
       startedAt: now,
@@ -223,12 +210,14 @@ const apply = async (
       volumeLocks: place.volumeLocks,
       time: context.loop.time,
       hurry: entry.hurry.signal,
-    }),
-  )
+    })
+    return withBindings(waves, bound)
+  })
   const end = outcomeEnd(outcome)
   await context.leader.write(async (tx) => {
     await auditOperator(tx, actor, none, { action: 'application-applied', ...details, outcome: end.outcome, text: end.text })
-    if (outcome.kind === 'applied') await appendEvents(tx, [synced(tx, name, planned.commit, outcome.summary, actor.name)])
+    if (outcome.kind === 'applied')
+      await appendEvents(tx, [synced(tx, name, planned.commit, outcome.summary, warningsOf(planned), actor.name)])
   })
   return { end, outcome, passed }
 }
@@ -261,15 +250,27 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     const planned = before === null ? null : await plan(before, snapshot(place))
     return fail(rendered.error, planned, rendered.faults, rendered.commit)
   }
-  entry.rendered = rendered.rendered
-  const planned = await plan(rendered.rendered, snapshot(place))
-  // Sweeps must see the versioned names of configs and secrets as the declared ones.
-  const releases = planned.parts.map((part) => ({ entry: part.entry, objects: part.objects, warnings: part.warnings }))
+  const reading = snapshot(place)
+  const { records, observation } = await reading
+  // Sweeps must see the versioned names of configs and secrets as the declared ones, also while the plan is made.
+  const versioned = (objects: ReleaseObjects) =>
+    records.kind === 'read' ? withRecordedVersions(objects, records.records, loop.identity.signer) : objects
+  entry.rendered = {
+    ...rendered.rendered,
+    releases: rendered.rendered.releases.map((one) => ({ ...one, objects: versioned(one.objects) })),
+  }
+  let planned = await plan(rendered.rendered, reading)
+  const releases = planned.parts.map(({ entry: release, objects, warnings, pitfalls }) => ({ entry: release, objects, warnings, pitfalls }))
   entry.rendered = { ...rendered.rendered, releases }
   signal.throwIfAborted()
   const writer = await swarms.writer(place, () => context.leader.isLeader(), signal)
   // Its source, Swarm or policy may have changed meanwhile. The old plan is then neither shown nor applied.
   if (entry.specHash !== specHash) return { end: outcomeEnd({ kind: 'hurried', summary: [] }), synced: false }
+  if (application.syncPolicy.automated && request === null && writer.kind === 'may') {
+    const bound = await bindServices(writer.context, binderFor(context.leader, application.name, planned), planned)
+    if (bound.summary.length > 0) planned = await plan(rendered.rendered, place.snapshots.within(0))
+  }
+  const emptied = application.syncPolicy.disposable ? [] : planned.parts.flatMap((part) => part.emptied)
   const decision = decideSync({
     automated: application.syncPolicy.automated,
     requested: request,
@@ -278,7 +279,8 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     drift: planned.drift,
     unread: planned.parts.some((part) => part.planned.plan.unknown.length > 0),
     repairable: planned.repairable,
-    broken: planned.parts.some((part) => part.planned.broken),
+    broken: request?.pull === true || planned.parts.some((part) => part.planned.broken || part.bindings.length > 0),
+    empties: emptied.length > 0,
     adopts: planned.parts.some((part) => adopts(part.planned.plan)),
     converges: application.driftDetection === 'live',
     refusals: planned.refusals,
@@ -294,6 +296,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     case 'nothing':
       return { end: { outcome: 'unchanged', text: 'no changes to apply', failed: false }, synced: planned.sync === 'synced' }
     case 'wait-for-person':
+      if (application.syncPolicy.automated && emptied.length > 0) return { end: waitingEnd(emptied, application.name), synced: false }
       return { end: { outcome: 'unchanged', text: '', failed: false }, synced: false }
     case 'unknown':
       return { end: { outcome: 'failed', text: unknownText(planned), failed: true }, synced: false }
@@ -310,10 +313,10 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
       break
   }
   if (writer.kind !== 'may') throw new Error('an apply without a lease')
-  // Each release checks its own credentials too, but by then earlier releases are written and `pruneFirst` has deleted.
-  const changed = planned.parts.filter((part) => part.planned.sync !== 'synced')
-  const problems = await createImages(writer.context, loop.logins?.(application.registryAuth), []).problems(imagesToDeploy(changed))
-  if (problems.length > 0) return { end: { outcome: 'refused', text: problems.join('; '), failed: true }, synced: false }
+  const pinned = new Map<string, string>()
+  const images = createImages(writer.context, loop.logins?.(application.registryAuth), [], pinned)
+  const checked = await preflight(images, planned, observation, { application: application.name, request })
+  if (checked.kind === 'end') return { end: checked.end, synced: false }
   const before = await context.sweeper.beforeApply(place, application, planned)
   if (before.kind === 'refuse') return { end: { outcome: 'refused', text: before.why, failed: true }, synced: false }
   if (before.kind !== 'apply') {
@@ -324,7 +327,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
   if (waits.length > 0)
     return { end: { outcome: 'refused', text: `the sync is waiting: ${waits.join('; ')}`, failed: false, held: true }, synced: false }
   entry.prunesFirstAt = null
-  const { end, outcome, passed } = await apply(context, entry, place, planned, request, writer)
+  const { end, outcome, passed } = await apply(context, entry, place, planned, request, writer, { pinned, pull: checked.pull })
   // Plan again from the live state, also after a failure.
   const confirmed = await plan(rendered.rendered, place.snapshots.within(0))
   noteSteady(entry, passed)

@@ -59,7 +59,7 @@ export interface PruneService {
    * other ids, a later request replaced it.
    * @throws LeaseholdError bad_request (the hash is malformed)
    */
-  apply(name: string, wanted: { approve?: string; actor: Actor }): Promise<ApplyAnswer>
+  apply(name: string, wanted: { approve?: string; pull?: boolean; actor: Actor }): Promise<ApplyAnswer>
   diff(name: string): Promise<DiffView>
   history(name: string, signal?: AbortSignal): Promise<HistoryView>
   swarms(): Promise<SwarmView[]>

@@ -65,5 +65,12 @@ export const statusEvents = (tx: Tx, name: string, before: Shown, now: Shown): N
 
 export const syncStarted = (tx: Tx, name: string, commit: string, plan: string, actor: string): NewEvent =>
   event(tx, 'application.sync-started', { commit: short(commit), plan }, about(name, actor))
-export const synced = (tx: Tx, name: string, commit: string, said: readonly string[], actor: string): NewEvent =>
-  event(tx, 'application.synced', { commit: short(commit), releases: said.join('; ') }, about(name, actor))
+export const synced = (
+  tx: Tx,
+  name: string,
+  commit: string,
+  said: readonly string[],
+  warnings: readonly string[],
+  actor: string,
+): NewEvent =>
+  event(tx, 'application.synced', { commit: short(commit), releases: said.join('; '), warnings: warnings.join('; ') }, about(name, actor))

@@ -36,7 +36,7 @@ const namesOf = (release: string, { kind, name }: { kind: string; name: string }
 /** Updates the entry's former names from the owners of its releases' revisions, and then its dropped objects. */
 export const noteDropped = (
   entry: Entry,
-  { parts, orphaned, clusterId }: PlannedApplication,
+  { parts, orphaned, clusterId, sync }: PlannedApplication,
   records: readonly ReleaseRecords[],
   { controllerId, others, now }: { controllerId: string; others: readonly DeclaredRelease[]; now: number },
 ): void => {
@@ -55,7 +55,9 @@ export const noteDropped = (
   // An object that could not be listed keeps its time.
   const isPartial = parts.some(({ planned }) => planned.plan.unknown.length > 0)
   const droppedAt = { ...(isPartial && before), ...Object.fromEntries(ids.map((id) => [id, before[id] ?? now])) }
-  entry.rolloutHistory = { ...entry.rolloutHistory, formerNames, droppedAt }
+  const applied = Object.values(droppedAt).map((at) => [at, entry.rolloutHistory.appliedAt?.[at] ?? (sync === 'synced' ? now : null)])
+  const appliedAt = Object.fromEntries(applied.filter(([, at]) => at !== null)) as Record<number, number>
+  entry.rolloutHistory = { ...entry.rolloutHistory, formerNames, droppedAt, appliedAt }
   entry.dropped = [
     ...releases.flatMap((one) => claimsOf(one).flatMap((claim) => namesOf(one.release, claim))),
     ...parts.flatMap(({ planned }) =>

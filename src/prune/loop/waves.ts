@@ -5,6 +5,7 @@
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import type { RolloutHistory } from '../../model/prune/rollout/types.ts'
+import type { Binder } from '../apply/bind.ts'
 import { applyRelease, type ApplyInput, type ReleaseOutcome } from '../apply/release.ts'
 import { settle } from '../apply/settle.ts'
 import type { RecordsContext } from '../records/write.ts'
@@ -13,7 +14,8 @@ import { rolloutRelease } from './rollout.ts'
 import type { Slots } from '../../lib/slots.ts'
 import type { VolumeLocks } from './volume-locks.ts'
 
-export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVolumes'>, Required<Pick<ApplyInput, 'writerScope'>> {
+export interface WavesInput
+  extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVolumes' | 'pinned'>, Required<Pick<ApplyInput, 'writerScope' | 'pull' | 'dropped'>> {
   application: string
   commit: string
   /** In the order in which they are applied. */
@@ -21,6 +23,7 @@ export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVo
   policy: Pick<SyncPolicy, 'historyMax' | 'timeoutMs' | 'wait'>
   /** Applies exactly the planned changes, or nothing. */
   exactly: boolean
+  binder: Omit<Binder, 'waiting'>
   history: RolloutHistory
   /** Receives the names of the releases that pass a barrier. */
   passed: Set<string>
@@ -44,7 +47,8 @@ export type WavesOutcome =
   /** Newer work superseded it while it waited for a wave. */
   | { kind: 'hurried'; summary: string[] }
 
-const needsWrite = ({ planned }: PlannedPart, drift: WavesInput['drift']): boolean =>
+const needsWrite = ({ planned, objects }: PlannedPart, { drift, pull }: WavesInput): boolean =>
+  objects.services.some(({ Name }) => pull.includes(Name)) ||
   planned.sync === 'out-of-sync' ||
   (drift === 'repair' && planned.broken) ||
   (drift !== 'leave' && planned.drift.entries.some((one) => one.drift === 'modified' || one.drift === 'missing'))
@@ -72,10 +76,15 @@ interface Progress {
   stalled: string[]
 }
 
-const applyWave = async (context: RecordsContext, input: WavesInput, wave: readonly PlannedPart[], progress: Progress): Promise<void> => {
+const applyWave = async (
+  context: RecordsContext,
+  input: WavesInput & { binder: Binder },
+  wave: readonly PlannedPart[],
+  progress: Progress,
+): Promise<void> => {
   const { application, commit, policy, drift, logins, exactly } = input
   for (const part of wave) {
-    if (!needsWrite(part, drift)) continue
+    if (!needsWrite(part, input)) continue
     const release = part.entry.name
     const apply = (): Promise<ReleaseOutcome> =>
       applyRelease(context, {
@@ -87,6 +96,10 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
         drift,
         logins,
         oldVolumes: input.oldVolumes,
+        binder: input.binder,
+        pinned: input.pinned,
+        pull: input.pull,
+        dropped: input.dropped,
         writerScope: input.writerScope,
         approved: exactly ? part.planned.hash : null,
       })
@@ -100,13 +113,16 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
         progress.written.push(part)
       }
       progress.stalled.push(...outcome.stalled)
+      const pulled = outcome.wrote.flatMap(({ name }) =>
+        input.pull.includes(name) ? [`service ${name} updated to the current digest of its tag`] : [],
+      )
       const did =
         outcome.kind === 'deployed'
           ? `deployed as revision ${outcome.revision}`
           : outcome.wrote.length > 0
             ? 'drift corrected'
             : 'unchanged'
-      progress.summary.push(`${[`${release} ${did}`, ...outcome.notes].join(', ')}${back}${trimmed}`)
+      progress.summary.push(`${[`${release} ${did}`, ...pulled, ...outcome.notes].join(', ')}${back}${trimmed}`)
       continue
     }
     if (outcome.kind === 'failed') progress.wrote = true
@@ -115,7 +131,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
 }
 
 export const applyWaves = async (context: RecordsContext, input: WavesInput): Promise<WavesOutcome> => {
-  const { parts, policy, drift, time } = input
+  const { parts, policy, time } = input
   const progress: Progress = { summary: [], wrote: false, failures: [], written: [], stalled: [] }
   const waves = [...Map.groupBy(parts, ({ entry }) => entry.wave)].toSorted(([a], [b]) => a - b).map(([, wave]) => wave)
   const startedMs = time.monotonic()
@@ -149,14 +165,14 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
   }
   let error: string | null = null
   for (const [index, wave] of waves.entries()) {
-    if (!wave.some((part) => needsWrite(part, drift))) continue
+    if (!wave.some((part) => needsWrite(part, input))) continue
     const why = index === 0 ? undefined : await barrier(waves.slice(0, index).flat(), wave)
     if (why === null) return { kind: 'hurried', summary: progress.summary }
     if (why !== undefined) {
       error = `wave ${wave[0]?.entry.wave ?? index} was not started: ${why}`
       break
     }
-    await applyWave(context, input, wave, progress)
+    await applyWave(context, { ...input, binder: { ...input.binder, waiting } }, wave, progress)
     if (progress.failures.length > 0) break
   }
   if (error === null && progress.failures.length === 0 && policy.wait && progress.wrote) {

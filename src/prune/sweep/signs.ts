@@ -77,7 +77,14 @@ export const rolloutTerms = (sweep: Sweep, unit: Dropped & Pick<Unit, 'release'>
     const { application, rollout } = declaration
     const overrides = overridesOf(sweep, declaration)
     const blocksApply = isOnlyCause(removal, sweep.open, declaration.refusalCauses)
-    const wait = rolloutWait(declaration, { ...unit, overrides: [...overrides, ...kept], comparedSince, blocksApply })
+    const wait = rolloutWait(declaration, {
+      ...unit,
+      overrides: [...overrides, ...kept],
+      comparedSince,
+      blocksApply,
+      graceMs: sweep.pruning.graceMs,
+      now: sweep.startedAt,
+    })
     terms.stoppedBy ??= wait.stoppedBy
     terms.waitsFor ??= wait.waitsFor
     terms.settling ??= wait.settling

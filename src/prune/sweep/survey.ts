@@ -10,9 +10,7 @@ import type { JsonMap } from '../../model/prune/document.ts'
 import { newestOf } from '../../model/prune/history.ts'
 import { applicationOf } from '../../model/prune/owner.ts'
 import { placeKey } from '../../model/prune/places.ts'
-import { droppedMoveText } from '../../model/prune/swarm/placement.ts'
 import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
-import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
 import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { departed, stampForSweep, type Candidate, type OwnedRelease, type SparedRelease } from '../../model/prune/sweep/departed.ts'
 import { known, listedKinds, type ByKind, type RunningObject } from '../../model/prune/sweep/facts.ts'
@@ -36,7 +34,6 @@ import { namesIn, specUses } from '../../model/prune/sweep/wanted.ts'
 import type { Observation } from '../apply/observe.ts'
 import { applicationBehind } from '../loop/ownership.ts'
 import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/read.ts'
-import { droppedMovesOf } from '../volumes/dropped-moves.ts'
 import type { Sweep, SweepParts } from './context.ts'
 import { isDisposable, sameName, type Declaration } from './declarations.ts'
 import { externalsOf, factsOf, runningOf } from './object-facts.ts'
@@ -65,7 +62,6 @@ export interface SurveyInput {
   /** The cancelled removals of the Swarm's releases. */
   withdrawn: readonly PruneRemoval[]
   appSetChanged: boolean
-  locations: VolumeLocations
 }
 
 /** The controller's own stack: from the setting, or from the task whose container this process runs in. */
@@ -121,9 +117,6 @@ const anonymousVolumeNotes = ({ name, spec }: Found['objects'][number]): string[
     ? []
     : [`service ${name} loses the data in its anonymous volumes (${paths}) when scaled to zero or deleted, even without volume pruning`]
 }
-
-const moveNotes = ({ services, locations }: SurveyInput, records: ReleaseRecords, declared: readonly { Name: string }[]): string[] =>
-  droppedMovesOf(records, declared, services, locations).map((run) => droppedMoveText(run, locations))
 
 /** A disposable release needs only the apply, whatever the health of the others. A removal that blocks the apply cannot wait for it. */
 const progressFor = (
@@ -263,7 +256,6 @@ const wholeRelease = (
   const notes = [
     ...left.map((name) => `network ${name} is kept: the release used it as an external network, so it may be shared`),
     ...volumesLeft.map(volumeLeftNote),
-    ...moveNotes(input, records, []),
   ]
   return unitOf(sweep, input, {
     ...candidate,
@@ -306,11 +298,7 @@ const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declarati
   const volumes = volumesOf(records)
     .filter((name) => !wanted.volumes.some((one) => one.Name === name))
     .map((name) => ({ name, why: 'volumes are deleted only with their entire release' }))
-  const notes = [
-    ...unexpected.map(({ object, why }) => `${objectText(object)} is kept: ${why}`),
-    ...volumes.map(volumeLeftNote),
-    ...moveNotes(input, records, wanted.services),
-  ]
+  const notes = [...unexpected.map(({ object, why }) => `${objectText(object)} is kept: ${why}`), ...volumes.map(volumeLeftNote)]
   const mode = policy.pruneResources ? 'delete' : 'report'
   return {
     rule: 'undeclared',

@@ -1,17 +1,12 @@
 /** One sweep of one Swarm: the gate, a snapshot, findings and plan, then the open removals. */
 import { pausedOutlook, watchedOutlook } from '../../model/explain/prune-outlook.ts'
-import { moveOf } from '../../model/prune/swarm/last-runs.ts'
-import type { VolumeLocations } from '../../model/prune/swarm/successors.ts'
 import { emptiedBy, type Emptied, type ReleaseOutcome } from '../../model/prune/sweep/emptied.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
 import { countsAsPlan, gateOf, gateText, type Gate, type HoldOverride } from '../../model/prune/sweep/gate.ts'
 import { isDormant } from '../../model/prune/sweep/retention.ts'
 import type { PruneRemoval, Unit } from '../../model/prune/sweep/unit.ts'
-import { lastRunsOn } from '../../store/prune/last-runs.ts'
 import { endOverrides, activeOverrides } from '../../store/prune/overrides.ts'
 import { openPruneRemovals, recentPruneRemovals, withdrawnPruneRemovals } from '../../store/prune/removals.ts'
-import { volumesUsedBy } from '../volumes/dropped-moves.ts'
-import { nodesOn } from '../volumes/nodes.ts'
 import { advanceAll } from './advance.ts'
 import { fenced, type Sweep } from './context.ts'
 import { basisOf, declaresAgain } from './declarations.ts'
@@ -34,14 +29,6 @@ interface Surveyed {
   at: number
 }
 
-/** The recorded moves on these volumes. The nodes are listed only if there is one, for their hostnames. */
-const movesOn = async ({ loop, place, clusterId, signal }: Sweep, volumes: readonly string[], now: number): Promise<VolumeLocations> => {
-  const runs = volumes.length === 0 ? [] : await loop.store.read((session) => lastRunsOn(session, clusterId, volumes))
-  const lastRuns = runs.filter((run) => moveOf(run, now) !== undefined)
-  const nodes = lastRuns.length === 0 ? known([]) : await nodesOn({ swarm: place.swarm, signal })
-  return { lastRuns, now, places: [], nodes: () => nodes }
-}
-
 const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonly PruneRemoval[], withinMs: number): Promise<Surveyed> => {
   const declared = begun.declarations()
   const sweep = { ...begun, declared, overrides, open, basis: basisOf(declared) }
@@ -60,8 +47,7 @@ const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonl
   const names = records.records.releases.map((one) => one.release)
   const withdrawn = names.length === 0 ? [] : await sweep.loop.store.read((session) => withdrawnPruneRemovals(session, sweep, names))
   const services = observation.objects.services.list
-  const locations = await movesOn(sweep, volumesUsedBy(records.records.releases, services), at)
-  const input = { gate, observation, services, records: records.records, withdrawn, appSetChanged: standing.appSetChanged, locations }
+  const input = { gate, observation, services, records: records.records, withdrawn, appSetChanged: standing.appSetChanged }
   return { sweep, gate, at, survey: known(surveyOf(sweep, input)) }
 }
 

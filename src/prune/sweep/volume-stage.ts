@@ -2,17 +2,14 @@
 import { inner, textIn } from '../../engine/receipt/record-fields.ts'
 import type { RemovalId } from '../../model/ids.ts'
 import { labelOf, type LiveObject } from '../../model/prune/diff/observed.ts'
-import { moveOf } from '../../model/prune/swarm/last-runs.ts'
 import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { dataOf, retentionText, volumeGraceOf } from '../../model/prune/sweep/retention.ts'
 import { volumeNodesOf } from '../../model/prune/sweep/volume-nodes.ts'
 import { referencesTo } from '../../model/prune/sweep/wanted.ts'
 import { auditOfRemoval, bodyOf } from '../../store/audit.ts'
-import { deleteLastRuns, lastRunsOn } from '../../store/prune/last-runs.ts'
-import { retainingPruneRemovals } from '../../store/prune/removals.ts'
+import { deleteLastRuns } from '../../store/prune/last-runs.ts'
 import { placesOn } from '../../store/prune/volumes.ts'
 import { jobLabel } from '../volumes/job-spec.ts'
-import { nodesOn } from '../volumes/nodes.ts'
 import { recordPlaces } from '../volumes/places.ts'
 import { purgeVolumes, type Purged } from '../volumes/purge.ts'
 import type { VolumeJournal } from '../volumes/visit.ts'
@@ -24,24 +21,12 @@ import { removalTerms, requireWorked } from './signs.ts'
 import { checkWaitingVolumes, volumeOwnerOf, withoutRemoteVolumes } from './volume-check.ts'
 import { leaveVolumes, takeoversOf } from './volumes-left.ts'
 
-/** The nodes that the writers of these volumes have moved away from. */
-const originsOf = async ({ sweep, context, removal }: Pick<Work, 'sweep' | 'context' | 'removal'>, volumes: readonly string[]) => {
-  if (volumes.length === 0) return []
-  const runs = await sweep.loop.store.read((session) => lastRunsOn(session, sweep.clusterId, volumes))
-  const now = await context.now()
-  const origins = runs.flatMap((run) => (moveOf(run, now)?.origin ?? []).map((nodeId) => ({ volume: run.volume, nodeId })))
-  if (origins.length === 0) return []
-  const nodes = await nodesOn(context)
-  const hostnames = new Map(nodes.read ? nodes.value.map((one) => [one.id, one.hostname]) : [])
-  return origins.map((one) => ({ ...one, uid: removal.body.uid, hostname: hostnames.get(one.nodeId) ?? null }))
-}
-
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
  * @throws if the services or the tasks could not be listed
  */
 export const noteVolumeNodes = async ({ sweep, context, removal, records }: Work, { services, tasks }: Users): Promise<void> => {
-  const { release, body } = removal
+  const { body } = removal
   const { store } = sweep.loop
   if (!services.ok) throw new Error(`the services could not be listed: ${services.why}`)
   if (!tasks.ok) throw new Error(`the tasks could not be listed: ${tasks.why}`)
@@ -50,12 +35,9 @@ export const noteVolumeNodes = async ({ sweep, context, removal, records }: Work
   const isSingleNode = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.nodes === 1
   const places = isSingleNode ? [] : await store.read((session) => placesOn(session, sweep.clusterId, [body.uid]))
   const names = [...body.volumeNames, ...(body.volumesLeft ?? []).map(({ name }) => name)]
-  const earlier = await store.read((session) => retainingPruneRemovals(session, sweep, [release], 0))
   body.volumeNodes = volumeNodesOf(
     withoutRemoteVolumes(places, records).filter(({ volume }) => names.includes(volume)),
     { services: services.list, tasks: tasks.list },
-    isSingleNode ? [] : await originsOf({ sweep, context, removal }, names),
-    earlier.find((one) => one.id !== removal.id && one.body.uid === body.uid)?.body.volumeNodes,
   )
 }
 

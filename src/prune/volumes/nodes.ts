@@ -1,5 +1,5 @@
 /** Lists a Swarm's nodes in the form that the model uses. */
-import type { PlacementNode } from '../../model/prune/swarm/constraints.ts'
+import type { PlacementNode } from '../../model/prune/swarm/placement.ts'
 import { known, type Read, unread } from '../../model/prune/sweep/facts.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 

@@ -1,10 +1,9 @@
 /** Records which nodes have a release's data, whether or not volumes are pruned, because a Swarm forgets a node once it is removed. */
 import { labelOf, type LiveObject } from '../../model/prune/diff/observed.ts'
-import { lastRunChanges, mayEndByPin } from '../../model/prune/swarm/last-runs.ts'
+import { lastRunChanges } from '../../model/prune/swarm/last-runs.ts'
 import { uidLabel } from '../../model/prune/swarm/stamp.ts'
 import { writableMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
 import type { SwarmServices } from '../../model/prune/swarm/writers.ts'
-import { unread } from '../../model/prune/sweep/facts.ts'
 import { placesIn, type VolumePlace } from '../../model/prune/sweep/node-volumes.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
@@ -13,7 +12,7 @@ import { addPlaces, placesOn } from '../../store/prune/volumes.ts'
 import type { Users } from '../sweep/object-facts.ts'
 import { nodesOn } from './nodes.ts'
 
-export interface SwarmAccess {
+interface SwarmAccess {
   swarm: Swarm
   clusterId: string
   signal: AbortSignal
@@ -38,9 +37,9 @@ const recordNewPlaces = async (store: Store, { swarm, clusterId, signal }: Swarm
 }
 
 /** Records where each of the tracked services writes to its volumes, and whether it has moved. Writes only what has changed. */
-export const recordLastRuns = async (
+const recordLastRuns = async (
   store: Store,
-  { swarm, clusterId, signal }: SwarmAccess,
+  { clusterId }: SwarmAccess,
   tracked: readonly LiveObject[],
   live: SwarmServices,
 ): Promise<void> => {
@@ -48,9 +47,7 @@ export const recordLastRuns = async (
   if (volumes.length === 0) return
   const recorded = await store.read((session) => lastRunsOn(session, clusterId, volumes))
   const now = await store.now()
-  const needsNodes = tracked.some(({ Spec }) => mayEndByPin(Spec, recorded, now))
-  const nodes = needsNodes ? await nodesOn({ swarm, signal }) : unread('the nodes were not listed')
-  const { changed, superseded } = lastRunChanges(recorded, tracked, live, nodes, now)
+  const { changed, superseded } = lastRunChanges(recorded, tracked, live, now)
   if (changed.length === 0) return
   // Sorted, so that two writers cannot deadlock.
   const sorted = changed.toSorted((a, b) => a.run.service.localeCompare(b.run.service))

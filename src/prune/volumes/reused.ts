@@ -2,7 +2,6 @@
 import type { Note } from '../../model/prune/application.ts'
 import type { PlanEntry } from '../../model/prune/diff/plan.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
-import { moveReportMs } from '../../model/prune/swarm/last-runs.ts'
 import { volumeMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
 import { volumeNodeTexts } from '../../model/prune/sweep/volume-nodes.ts'
 import { recentPruneRemovals, retainingPruneRemovals } from '../../store/prune/removals.ts'
@@ -10,6 +9,9 @@ import type { LoopContext } from '../loop/context.ts'
 import { deployedVolumes } from '../loop/deployed.ts'
 import type { PlannedApplication } from '../loop/plan.ts'
 import type { Snapshot } from '../loop/snapshots.ts'
+
+/** How long after a prune a plan says that the release's volumes are reused. */
+const reuseNoteMs = 30 * 86_400_000
 
 const withOwnVolumes = async (
   { store, controllerId }: LoopContext,
@@ -20,7 +22,7 @@ const withOwnVolumes = async (
   const releases = planned.parts.flatMap(({ objects }) => (objects.volumes.length > 0 ? [objects.release] : []))
   if (releases.length === 0 || records.kind !== 'read') return planned
   const place = { controllerId, clusterId: planned.clusterId }
-  const removals = await store.read((session) => retainingPruneRemovals(session, place, releases, now - moveReportMs))
+  const removals = await store.read((session) => retainingPruneRemovals(session, place, releases, now - reuseNoteMs))
   const parts = planned.parts.map((part) => {
     const body = removals.find((one) => one.body.uid === part.planned.uid)?.body
     if (body === undefined) return part

@@ -58,8 +58,9 @@ describe('the health of a release', () => {
 
   it('reports what a task waits for, and why one failed', () => {
     expect(of(service(replicas(1)), task(1, 'pending', { message: 'no suitable node' }))).toEqual(
-      mentions('progressing:', '0 of 1', 'no suitable node'),
+      mentions('degraded:', '0 of 1', 'no suitable node'),
     )
+    expect(of(service(replicas(2)), task(1, 'running'), task(2, 'pending', { message: 'no suitable node' }))).toMatch(/^progressing/)
     expect(of(service(replicas(2)), task(1, 'running'), task(2, 'rejected', { message: 'no such image' }), task(2, 'preparing'))).toEqual(
       mentions('degraded:', '1 of 2', 'no such image'),
     )

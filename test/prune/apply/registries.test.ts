@@ -271,9 +271,9 @@ describe('an update that a failed pull has paused', () => {
     await service.apply('shop', { actor: root, approve: plan.hash })
     await w.settle()
     expect((await service.application('shop')).ended).toMatchObject({ outcome: 'failed', text: stalled[0] })
-    expect(JSON.stringify(await service.plan('shop'))).not.toContain('this change resumes')
+    expect(JSON.stringify(await service.plan('shop'))).not.toContain('is left as it is')
     w.repo.commit({ 'web.yml': stack(2, { replicas: 3, labels: { team: 'web' } }).compose })
-    expect(JSON.stringify(await service.plan('shop'))).toContain('this change resumes its paused update')
+    expect(JSON.stringify(await service.plan('shop'))).toContain('web_app is left as it is')
   })
 })
 

@@ -31,8 +31,8 @@ describe('an apply of a release', () => {
       'created network shop_back',
       'created config shop_site',
       'created secret shop_token',
-      'created service shop_web',
       'created service shop_worker',
+      'created service shop_web',
     ])
     const web = specOf(fake, 'shop_web')
     const only = (kind: 'network' | 'secret' | 'config', name: string) => fake.objects(kind).find((one) => one.name === name)?.id

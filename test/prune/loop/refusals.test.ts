@@ -17,8 +17,11 @@ const shopWith = (policy: object, files = {}) =>
 const errorOf = async (w) => (await w.prune().service.application('shop')).error
 
 describe('a published port', { timeout: 120_000 }, () => {
-  it('of a renamed service refuses the commit and names pruneFirst, which resolves it', async () => {
-    const w = await shopWith({ pruneResources: true })
+  it('of a renamed service with an anonymous volume refuses the commit and names pruneFirst, which resolves it', async () => {
+    const w = await shopWith(
+      { pruneResources: true },
+      { 'shop.yml': stack({ api: { image: 'api:1' }, web: { ...web, volumes: ['/tmp'] } }) },
+    )
     const from = w.fake.calls.length
     w.repo.commit({ 'shop.yml': stack({ api: { image: 'api:2' }, www: web }) })
     await w.pass(3)

@@ -1,11 +1,13 @@
 /** On a fake Swarm of three nodes, the service `db` of the release `pg` has the data of the volume `pg_data` on node 2. */
+import { readEvents } from '../../../src/store/events.ts'
+import { root } from '../../support/engine.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
 import { playedNode } from '../../support/prune-volumes.ts'
 import { releaseFile, toldOf } from '../../support/prune-world.ts'
+import { selectedNode } from '../../support/swarm-validation.ts'
 
 export const db = { image: 'postgres:17', volumes: ['data:/data'] }
 export const pinned = (...constraints) => ({ ...db, deploy: { placement: { constraints } } })
-export const pin = 'add "node.hostname == host-node2"'
 export const day = 86_400_000
 export const backup = { ...db, image: 'backup:1' }
 export const pruneFirst = { prune: true, pruneResources: true, pruneFirst: true }
@@ -28,6 +30,25 @@ export const deployed = async ({ policy = {}, services = { db }, data = {}, task
     commit,
     shown: () => w.prune().service.application('shop'),
     notes: async () => (await w.prune().service.application('shop')).releases[0].notes.map(({ text }) => text),
+    /** The node that the live service is bound to. */
+    bound: (name = 'pg_db') => selectedNode(w.service(name).spec),
+    events: async (code: string) =>
+      (await readEvents(w.store, { project: null, after: 0, limit: 500, target: 'shop' })).flatMap(({ event }) =>
+        event.code === `application.${code}` ? [JSON.stringify(event)] : [],
+      ),
+    async apply(more = {}) {
+      await w.prune().service.apply('shop', { actor: root, ...more })
+      await w.settle()
+      return (await w.prune().service.application('shop')).ended
+    },
+    /** Collects the spec of the service after each of its updates. */
+    watch(name = 'pg_db') {
+      const specs = []
+      w.wire.after = (call) => call === `POST /services/${w.service(name)?.id}/update` && specs.push(structuredClone(w.service(name).spec))
+      return specs
+    },
+    /** As an earlier version deployed it. */
+    unbind: (name = 'pg_db') => w.fake.change('service', name, ({ TaskTemplate: { Placement } }) => Placement.Constraints.pop()),
     moveEvents: async () => (await toldOf(w.store, 'shop')).filter((code) => code === 'application.service-moved').length,
     async runOn(service: string, ...nodes: number[]) {
       const placed = nodes.map((node) => ({ node }))

@@ -103,7 +103,10 @@ it.each(
       app.networks = ['default']
       delete web.networks
     },
-    () => Object.assign(apps.shop, { pg: database('postgres:17', 'fresh') }),
+    () => {
+      apps.shop.pg = database('postgres:17', 'fresh')
+      apps.shop.pg.services.db.deploy = { labels: { 'leasehold-local-data': 'disposable' } }
+    },
     () => delete apps.previews.pr3,
   ]
   const asked = []

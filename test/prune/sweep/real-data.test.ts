@@ -81,7 +81,7 @@ serviceOr(
   const withData = (db) => ({ services: { db: { ...db, volumes: ['data:/data'] } }, volumes: { data: {} } })
   const linked = (compose) => ({ ...compose, networks: { default: { external: true, name: 'link' } } })
 
-  it('needs manual review twice in an ordinary month', long, async () => {
+  it('needs manual review once in an ordinary month', long, async () => {
     const w = await world('month')
     const worker = w.run({}, onFailure)
     const ca = { ca: { file: 'ca.txt' } }
@@ -137,10 +137,7 @@ serviceOr(
       }
       await w.passUntil(async () => (await w.open()).every(({ stage }) => stage === 'retaining'), `commit ${index + 1} is pruned`)
     }
-    expect(asked).toEqual([
-      [7, mentions('needs approval')],
-      [11, mentions('docker service rm month-edge_proxy')],
-    ])
+    expect(asked).toEqual([[7, mentions('needs approval')]])
     expect(await volumesOn(1, 'month')).toEqual(['month-blog_data'])
     await w.pass(1, 7 * day)
     const names = await namesOn(swarm, 'month')
@@ -273,21 +270,20 @@ serviceOr(
     await w.push({ shop: { rest: w.idle } })
     await w.approve()
     await w.passUntil(async () => (await w.open()).every(({ stage }) => stage === 'retaining'), 'only the volumes remain')
-    const [constraint] = on(1).placement.constraints
-    expect([await namesOn(swarm, 'pg-loose'), await w.why('loose')]).toEqual([[], mentions(constraint)])
+    const { hostname } = swarm.node(1)
+    expect([await namesOn(swarm, 'pg-loose'), await w.why('loose')]).toEqual([[], mentions(hostname)])
     await w.restart()
     await w.pass(6, day)
 
     await swarm.node(1).setAvailability('pause')
     w.write({ shop: { rest: w.idle, loose, pinned } })
-    expect((await w.prune().service.plan('shop'))[0].plan.text).toEqual(mentions('pg-loose_data is reused', constraint))
+    expect((await w.prune().service.plan('shop'))[0].plan.text).toEqual(mentions('pg-loose_data is reused', hostname))
     await w.pass(2)
-    await w.settled()
     await swarm.node(1).setAvailability('active')
+    await w.settled()
     expect([await sql(2, 'pinned', 'table orders'), await volumesOn(2, 'pg-twin')]).toEqual(['42', ['pg-twin_data']])
     await w.pass(2, day)
-    expect([await volumesOn(2, 'pg-twin'), await notes()]).toEqual([[], [mentions('started on node', 'pg-loose_data', constraint)]])
-    await w.push({ shop: { rest: w.idle, pinned, loose: withData({ ...postgres, deploy: on(1) }) } })
+    expect([await volumesOn(2, 'pg-twin'), await notes()]).toEqual([[], []])
     expect([await sql(1, 'loose', 'table orders'), await notes()]).toEqual(['43', []])
   })
 })

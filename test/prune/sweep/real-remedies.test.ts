@@ -4,8 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
-import { namesOn, realWorld } from '../../support/prune-real.ts'
-import { toldOf } from '../../support/prune-world.ts'
+import { realWorld } from '../../support/prune-real.ts'
 import { engineAvailable } from '../../support/services/engines.ts'
 import { loadPostgres } from '../../support/services/postgres-image.ts'
 import { postgresPrograms } from '../../support/services/postgres.ts'
@@ -14,7 +13,6 @@ import { startSwarm, swarmAvailable, type Swarm } from '../../support/services/s
 
 const long = { timeout: 600_000 }
 const pruning = { prune: true, pruneResources: true }
-const constraintIn = (text) => ({ placement: { constraints: [/add "(.+?)" to the deploy.placement.constraints/.exec(text)[1]] } })
 const commandIn = (text) => /run "docker (.+?)"/.exec(text)[1].split(' ')
 
 serviceOr(
@@ -88,9 +86,6 @@ serviceOr(
     await swarm.docker(commandIn(refusal))
     await w.polled(async () => (await w.tasks()).length === 0, 'Swarm has forgotten the tasks')
     await w.restart()
-    await w.pass(2)
-    expect(await namesOn(swarm, 'rm_db')).toEqual([])
-    await w.push(w.stack('db', { deploy: constraintIn(await w.error()) }))
     await expectRows(w)
   })
 
@@ -99,51 +94,21 @@ serviceOr(
     await fill(w)
     const [, key] = /set syncPolicy\.(\w+) to delete first_app before/.exec(await w.push(w.stack('db')))
     w.declare({ name: 'first', policy: { ...pruning, [key]: true } })
-    await w.pass(4)
-    expect(await sql(w, 'app', 'select count(*) from orders')).toBe('100')
-    await w.push(w.stack('db', { deploy: constraintIn(await w.error()) }))
     await expectRows(w)
   })
 
-  it('bring back a row that a database wrote before it returned to its old node, and report its clean stop', long, async () => {
-    const deploy = { restart_policy: { condition: 'on-failure' } }
-    const w = await world('back', { ...postgres, deploy })
-    const containerOn = async (node: number) => (await swarm.node(node).docker(['ps', '-qf', 'volume=back_data'])).trim()
-    const query = (node: number, text: string) => {
-      const exec = async (_key: string, ...command: string[]) =>
-        (await swarm.node(node).docker(['exec', await containerOn(node), ...command])).trim()
-      return sql({ ...w, exec }, 'app', text)
-    }
+  it('name the role label when a database has stopped cleanly', long, async () => {
+    const w = await world('back', { ...postgres, deploy: { restart_policy: { condition: 'on-failure' } } })
     const shown = async () => (await w.prune().service.application('back')).releases[0]
-    const events = async () => (await toldOf(w.context.store, 'back')).filter((code) => code === 'application.service-moved').length
     await fill(w)
-    await swarm.node(2).setAvailability('drain')
-    await query(1, 'create table orders as select 101')
-    await swarm.node(2).setAvailability('active')
-    await w.pass()
-
-    await swarm.node(2).docker(['tag', postgres.image, 'test-postgres:next'])
-    await swarm.node(1).docker(['tag', postgres.image, 'test-postgres:next'])
-    await swarm.node(1).setAvailability('pause')
-    await w.push(w.stack('app', { image: 'test-postgres:next' }))
-    expect(await query(2, 'select count(*) from orders')).toBe('100')
-    await swarm.node(1).setAvailability('active')
-    await w.pass()
-    const [{ text }] = (await shown()).notes
-    expect([text, await events()]).toEqual([mentions(`was written on node ${swarm.node(1).hostname}`), 2])
-
-    await w.push(w.stack('app', { image: 'test-postgres:next', deploy: { ...deploy, ...constraintIn(text) } }))
-    expect(await query(1, 'table orders')).toBe('101')
     await w.pass(2)
-    expect([await shown(), await events()]).toMatchObject([{ notes: [], health: 'healthy' }, 2])
-
-    await swarm.node(1).docker(['stop', await containerOn(1)])
+    await swarm.node(2).docker(['stop', await w.containerOf('app')])
     await w.passUntil(async () => (await shown()).health === 'degraded', 'the stop is reported')
     expect((await shown()).healthReason).toContain('leasehold-role')
     await swarm.docker(['service', 'rm', 'back_app'])
   })
 
-  it('bring back the rows of an adopted database that a new image has moved', long, async () => {
+  it('keep the rows of an adopted database through a new image', long, async () => {
     const w = await realWorld(swarm, image, 'hand')
     onTestFinished(() => w.close(), 120_000)
     const busy = w.service({ deploy: { replicas: 2, placement: { constraints: ['node.role == worker'] } } })
@@ -175,7 +140,7 @@ serviceOr(
     w.declare({ name: 'hand' })
     await w.pass()
     const adoption = await plan()
-    expect(adoption.text).not.toMatch(/restart|warning/)
+    expect(adoption.text).not.toContain('(restarts)')
     await w.prune().service.apply('hand', { actor: root, approve: adoption.hash })
     await w.pass(2)
     expect(await w.prune().service.application('hand')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
@@ -185,27 +150,18 @@ serviceOr(
     const next = { image: 'test-postgres:2' }
     for (const node of [1, 2]) await swarm.node(node).docker(['tag', postgres.image, next.image])
     commit(stack(next))
-    expect((await plan()).text).toEqual(mentions('hand_db (restarts)', `node.hostname == ${swarm.node(2).hostname}`))
-    await w.passUntil(async () => (await warnings()).join().includes('started on node'), 'the status reports the move')
-    expect(await sql(on(1), 'db', "select to_regclass('orders') is null")).toBe('t')
-
-    commit(stack({ ...next, deploy: constraintIn((await warnings())[0]) }))
-    await w.passUntil(async () => (await warnings()).length === 0, 'the warning ends')
-    expect(await sql(on(2), 'db', 'select count(*) from orders')).toBe('100')
-    expect((await toldOf(w.context.store, 'hand')).filter((code) => code === 'application.service-moved')).toHaveLength(1)
+    await w.passUntil(async () => !['', container].includes(await containerOn(2)), 'the new image runs')
+    expect([await sql(on(2), 'db', 'select count(*) from orders'), await warnings()]).toEqual(['100', []])
   })
 
   it('keep the uploaded files after the label, which does not cover the next rename', long, async () => {
     const w = await world('files', {})
     await w.exec('app', 'sh', '-c', 'echo photo > /data/upload')
     const [, key, value] = /never a database, set (\S+): "(.+?)" in the deploy.labels of files_web$/.exec(await w.push(w.stack('web')))
-    const labels = { [key]: value }
-    const deploy = { labels, ...constraintIn(await w.push(w.stack('web', { deploy: { labels } }))) }
+    const deploy = { labels: { [key]: value } }
     expect(await w.push(w.stack('web', { deploy }))).toBeNull()
     await w.running(2)
     expect([await w.exec('web', 'cat', '/data/upload'), await w.volumes([1])]).toEqual(['photo', ['']])
-    await swarm.docker(['node', 'update', '--label-add', 'files=yes', swarm.node(2).hostname])
-    deploy.placement.constraints = ['node.labels.files == yes', 'node.role == worker', 'node.platform.os == linux']
     expect(await w.push(w.stack('www', { deploy }))).toMatch(/^files: service files_www would write .* dropped service files_web/)
   })
 

@@ -16,6 +16,7 @@ import { compose, releaseFile, toldOf } from '../../support/prune-world.ts'
 const day = 86_400_000
 const policy = { prune: true, pruneVolumes: true }
 const crashed = [{ state: 'failed', desiredState: 'shutdown' }]
+const onFirstNode = { placement: { constraints: ['node.hostname == host-node1'] } }
 const releases = (all) => ({ 'db.releases.yaml': releaseFile(all) })
 
 const deployed = async (pruning = {}, more = {}) => {
@@ -43,7 +44,7 @@ const retained = async (pruning = {}, files = {}) => {
 describe('a volume that outlives its release', { timeout: 120_000 }, () => {
   it('is not called kept for another dropped release that mounted it', async () => {
     const user = JSON.stringify({
-      services: { job: { image: 'backup:1', volumes: ['data:/data'] } },
+      services: { job: { image: 'backup:1', volumes: ['data:/data'], deploy: onFirstNode } },
       volumes: { data: { name: 'db_data' } },
     })
     const w = await deployed({}, { 'other.releases.yaml': releaseFile({ user: {}, web: {} }), 'user.yml': user, 'web.yml': compose() })
@@ -67,7 +68,7 @@ describe('a volume that outlives its release', { timeout: 120_000 }, () => {
     const until = (await w.store.now()) + 7 * day
     expect(await w.item()).toMatchObject({
       nextAt: until,
-      why: mentions(iso(until), 'declare release db again', 'node.hostname == host-node1', 'docker volume rm db_data'),
+      why: mentions(iso(until), 'declare release db again', 'on node host-node1', 'docker volume rm db_data'),
       forecast: { ends: [{ earliest: iso(until) }] },
     })
     const calls = []
@@ -93,7 +94,7 @@ describe('a volume that outlives its release', { timeout: 120_000 }, () => {
     const w = await retained()
     await w.pass(1, 6 * day)
     w.repo.commit(releases({ db: {}, api: {} }))
-    expect((await w.prune().service.plan('db'))[0].plan.text).toEqual(mentions('db_data is reused', 'node.hostname == host-node1'))
+    expect((await w.prune().service.plan('db'))[0].plan.text).toEqual(mentions('db_data is reused', 'on node host-node1'))
     await w.pass(2)
     expect(w.service('db_app').labels).toEqual(w.labels)
     await w.drop()
@@ -230,9 +231,7 @@ describe('what stays', { timeout: 120_000 }, () => {
     w.fake.tasks.set('db_app', [elsewhere, {}])
     await again(w)
     await w.drop()
-    expect((await w.item()).why).toEqual(
-      mentions('on node host-node2', 'moved, on host-node1', 'check which copy', '== host-node1', '== host-node2'),
-    )
+    expect((await w.item()).why).toEqual(mentions('on node host-node2', 'used earlier on host-node1'))
   })
 
   it.each([{ driver_opts: { type: 'cifs', device: '//nas/db' } }, { driver: 'rexray' }])(
@@ -276,7 +275,10 @@ describe('a service of unknown role', { timeout: 120_000 }, () => {
 
 describe('a volume that a declared release takes over', { timeout: 120_000 }, () => {
   const takeOver = (w, more = {}) => {
-    const store = { services: { main: { image: 'db:1', volumes: ['data:/data'] } }, volumes: { data: { name: 'db_data' } } }
+    const store = {
+      services: { main: { image: 'db:1', volumes: ['data:/data'], deploy: onFirstNode } },
+      volumes: { data: { name: 'db_data' } },
+    }
     w.repo.commit({ ...releases({ api: {}, store: {} }), 'store.yml': JSON.stringify(store) })
     w.declare({ name: 'db', policy: { ...policy, ...more }, more: { allow: { volumes: ['db_data'] } } })
   }

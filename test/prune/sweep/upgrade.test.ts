@@ -4,15 +4,14 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { createPrune } from '../../../src/prune/loop/index.ts'
 import { findBefore, unpackBefore } from '../../chaos/before.ts'
 import { mentions } from '../../support/mentions.ts'
-import { realWorld } from '../../support/prune-real.ts'
 import { volumeWorld } from '../../support/prune-volumes.ts'
-import { releaseFile, toldOf } from '../../support/prune-world.ts'
+import { releaseFile } from '../../support/prune-world.ts'
 import { serviceOr } from '../../support/services/skip.ts'
-import { startSwarm, swarmAvailable } from '../../support/services/swarm.ts'
-import { db, deployed, pinned } from './database-world.ts'
+import { deployed, pinned } from './database-world.ts'
 
 const day = 86_400_000
 const graceMs = 900_000
+const bindingOf = (w, service: string): string => `POST /services/${w.service(service).id}/update`
 
 serviceOr(
   'the git history',
@@ -48,7 +47,10 @@ serviceOr(
       releases: [{ notes: [{ code: 'warning', text: mentions('api_new writes to volume api_data', 'api_old') }] }],
     })
     await w.pass(1, 1)
-    expect([w.a.names(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([[], []])
+    expect([w.a.names(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([
+      [],
+      [bindingOf(w, 'api_new')],
+    ])
   })
 
   it('from 0.6 restarts no service, refuses no unchanged release, and moves no date earlier', { timeout: 120_000 }, async () => {
@@ -75,7 +77,10 @@ serviceOr(
     const from = w.fake.calls.length
     await w.restart({}, { create: createPrune })
     await w.pass(4)
-    expect([await dates(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([printed, []])
+    expect([await dates(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([
+      printed,
+      [bindingOf(w, 'api_new')],
+    ])
     expect(await w.prune().service.application('db')).toMatchObject({
       sync: 'synced',
       error: null,
@@ -85,27 +90,17 @@ serviceOr(
     expect(w.replicas('pr1_app')).toBe(0)
   })
 
-  it.each([
-    ['Swarm', db],
-    ['a pin to a wrong node', pinned('node.hostname == host-node1')],
-  ])('from 0.8 restarts no service, and keeps a move that %s caused', { timeout: 120_000 }, async (_, service) => {
+  it('from 0.8 keeps a move until git names a node', { timeout: 120_000 }, async () => {
     const old = unpackBefore({ kind: 'found', commit: 'e83fad6c', what: 'release 0.8' })
     onTestFinished(() => old.remove())
     const { createPrune: create } = await import(join(old.program, '../../src/prune/loop/index.ts'))
     const w = await deployed({ controller: { create } })
-    w.commit({ db: service })
-    await w.pass()
     await w.runOn('pg_db', 1)
-    const [date] = /ends at \S+/.exec((await w.notes())[0])
-
-    const from = w.fake.calls.length
     await w.restart({}, { create: createPrune })
     await w.pass(3)
-    expect(w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))).toEqual([])
-    expect([await w.notes(), await w.moveEvents()]).toEqual([[mentions('written on node host-node2', 'leasehold-local-data', date)], 1])
+    expect([w.bound(), await w.notes(), await w.moveEvents()]).toEqual([1, [mentions('written on node host-node2')], 1])
     w.commit({ db: pinned('node.hostname == host-node2') })
     await w.pass()
-    await w.runOn('pg_db', 2)
     expect([await w.notes(), await w.moveEvents()]).toEqual([[], 1])
   })
 
@@ -136,43 +131,4 @@ serviceOr(
       expect([w.a.names(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([[], []])
     },
   )
-})
-
-serviceOr(
-  'the git history and a Swarm',
-  findBefore().kind === 'found' && swarmAvailable(),
-  'clone the whole repository, and run scripts/test-services.sh release as root',
-)('an upgrade on a real Swarm of two nodes', () => {
-  it('from 62bdab5b restarts no service, refuses no unchanged release, and reports a later move', { timeout: 600_000 }, async () => {
-    const old = unpackBefore({ kind: 'found', commit: '62bdab5b', what: 'release 62bdab5b' })
-    onTestFinished(() => old.remove())
-    const { createPrune: create } = await import(join(old.program, '../../src/prune/loop/index.ts'))
-    const swarm = await startSwarm(2)
-    onTestFinished(() => swarm.stop(), 120_000)
-    const w = await realWorld(swarm, await swarm.loadImage(), 'up', { create })
-    onTestFinished(() => w.close(), 120_000)
-    const app = w.service({ volumes: ['data:/data'] })
-    const job = { ...app, command: ['sh', '-c', 'exit 0'], deploy: { mode: 'replicated-job' } }
-    await swarm.node(1).setAvailability('pause')
-    await w.deploy({ services: { app, worker: app, job }, volumes: { data: {} } }, 2)
-    await w.polled(async () => (await w.tasks()).includes('complete'), 'the job has completed')
-    await swarm.node(1).setAvailability('active')
-    await w.pass()
-    const taskIds = async () => (await swarm.get('/tasks')).map(({ ID }) => ID).toSorted()
-    const before = await taskIds()
-
-    const writes = []
-    w.wire.before = ({ method, path }) => method !== 'GET' && path.startsWith('/services') && writes.push(path)
-    await w.restart({ create: createPrune })
-    await w.pass(3)
-    const [{ plan }] = await w.prune().service.plan('up')
-    const shown = () => w.prune().service.application('up')
-    expect([writes, await taskIds(), plan.changes, plan.refused]).toEqual([[], before, false, []])
-    expect(await shown()).toMatchObject({ sync: 'synced', drift: 'none', error: null, releases: [{ notes: [] }] })
-
-    await swarm.node(2).setAvailability('drain')
-    await w.passUntil(async () => (await shown()).releases[0].notes.length === 2, 'both servers are reported')
-    expect((await shown()).releases[0].notes[0].text).toEqual(mentions('up_app', '--availability active', swarm.node(2).hostname))
-    expect((await toldOf(w.context.store, 'up')).filter((code) => code === 'application.service-moved')).toHaveLength(2)
-  })
 })

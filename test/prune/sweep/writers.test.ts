@@ -237,9 +237,9 @@ describe('a writer that already runs', { timeout: 120_000 }, () => {
   it('gets no warning for a dropped sidecar, but one for start-first on a single replica', async () => {
     const w = await deployed({}, { db, backup })
     await w.push({ db: { ...db, deploy: { replicas: 2, update_config: { order: 'start-first' } } } })
-    expect(await w.notes()).toEqual([])
+    expect(await w.notes()).toEqual([mentions('several replicas')])
     await w.push({ db: { ...db, deploy: { update_config: { order: 'start-first' } } } })
-    expect(await w.notes()).toEqual([mentions('pg_data', 'deploy.update_config.order to stop-first')])
+    expect(await w.notes()).toEqual([mentions('pg_db', 'stop-first instead of start-first')])
   })
 
   it('moves to another application under its own name', async () => {

@@ -2,6 +2,7 @@
 import { compareDigests } from '../digest.ts'
 import { isMap, valueAt, type Json, type JsonMap } from '../document.ts'
 import { canonicalSubnet } from '../swarm/addresses.ts'
+import { withoutAdditions } from '../swarm/binding.ts'
 import { encryptedNames } from '../swarm/encrypted.ts'
 import { claimLabel, contentLabel, createdLabel, uidLabel } from '../swarm/stamp.ts'
 import { subnetsOf } from '../swarm/subnets.ts'
@@ -27,9 +28,10 @@ export interface Compared {
 const addsMountStamp = ({ field, from }: Change): boolean =>
   from === null && field.startsWith('Mounts.') && [uidLabel, claimLabel].some((label) => field.endsWith(`.VolumeOptions.Labels.${label}`))
 
-/** Compares field by field and ignores the Engine's defaults. Decrypted values are masked. */
+/** Compares field by field and ignores the Engine's defaults and a binding. Decrypted values are masked. */
 export const serviceChanges = (live: JsonMap, want: JsonMap, networkName: (id: string) => string): Change[] => {
-  const [before, after] = [canonicalService(live, networkName), canonicalService(want, networkName)]
+  const [seen, declared] = withoutAdditions(live, want)
+  const [before, after] = [canonicalService(seen, networkName), canonicalService(declared, networkName)]
   const encrypted = new Set([...encryptedNames(live), ...encryptedNames(want)].map((name) => `Env.${name}`))
   const changes = changesBetween(withImage(before, after), after).filter((one) => !addsMountStamp(one))
   return changes.map(({ field, from, to }) =>

@@ -17,26 +17,26 @@ const signs: Readonly<Record<PlanAction, string>> = {
 }
 const order = Object.keys(signs) as PlanAction[]
 
-const pruneHint = ({ name, isAdoptedSecret }: PlanEntry): string =>
-  isAdoptedSecret
-    ? `; it was adopted, so prune keeps it: to delete it, run "docker secret rm ${name}"`
-    : '; only prune with syncPolicy.pruneResources deletes it'
+const pruneHint = ({ name, isAdoptedSecret }: PlanEntry, pruneResources: boolean): string => {
+  if (isAdoptedSecret) return `; it was adopted, so prune keeps it: to delete it, run "docker secret rm ${name}"`
+  return pruneResources ? '; prune deletes it' : '; only prune with syncPolicy.pruneResources deletes it'
+}
 
 /** Ends in a line feed. Unchanged objects are only counted. `delete` is shown as undeclared, because a sync never deletes. */
-export const planText = (plan: ReleasePlan): string => {
+export const planText = (plan: ReleasePlan, { pruneResources = false } = {}): string => {
   const count = (action: PlanAction): number => plan.entries.filter((one) => one.action === action).length
   const shown = plan.entries
     .filter((one) => one.action !== 'unchanged' || one.restarts)
     .toSorted((a, b) => order.indexOf(a.action) - order.indexOf(b.action))
-    .flatMap(entryLines)
+    .flatMap((one) => entryLines(one, pruneResources))
   const missing = plan.missing.map((one) => `! missing   ${one.kind} ${one.name}: declared external but not found on the Swarm`)
   const unknown = plan.unknown.map((one) => `? unknown   every ${one.kind}: ${one.why}`)
   const counts = order.filter((one) => count(one) > 0).map((one) => `${count(one)} ${one === 'delete' ? 'undeclared' : one}`)
   return `${[`release ${plan.release}: ${counts.length === 0 ? 'nothing declared' : counts.join(', ')}`, ...shown, ...missing, ...unknown].join('\n')}\n`
 }
 
-const entryLines = (one: PlanEntry): string[] => [
-  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.restarts ? ' (restarts)' : ''}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint(one) : ''}`,
+const entryLines = (one: PlanEntry, pruneResources: boolean): string[] => [
+  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.restarts ? ' (restarts)' : ''}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint(one, pruneResources) : ''}`,
   ...one.changes
     .filter(({ field }) => field !== `Labels.${encryptedLabel}`)
     .map(({ field, from, to }) => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`),

@@ -152,5 +152,6 @@ export const checkService = (subject: Subject, input: RolloutInput): ServiceChec
   const mayMigrate = (guessed === 'unknown' && lineage.isChanged) || (lineage.wasInDoubt && roleOf(spec) === 'unknown')
   const verdict = verdictOf(facts, history, input)
   const downAt = nextDownAt(last, facts, verdict.state, input.now)
-  return { ...verdict, role, blocksVolumes: mayMigrate && !isAtZero(spec), history: { ...history, downAt } }
+  const failedAt = verdict.state === 'failed' || (downAt ?? Infinity) <= input.now ? input.now : last?.failedAt
+  return { ...verdict, role, blocksVolumes: mayMigrate && !isAtZero(spec), history: { ...history, downAt, failedAt } }
 }

@@ -85,6 +85,8 @@ export interface ServiceHistory {
   steadyRevision: string | null
   /** From when its current task template counts as down; null or missing if it has worked since. */
   downAt?: number | null
+  /** When a check last found it `failed` or down. */
+  failedAt?: number | undefined
 }
 
 /** A release that was dropped by the sync that added a similar one. */
@@ -121,6 +123,8 @@ export interface RolloutHistory {
   renamedFrom?: readonly string[]
   /** When it was first seen without a deployed release or object, by uid or id. */
   droppedAt?: Readonly<Record<string, number>>
+  /** By a time in `droppedAt`, when the application was next seen in sync. */
+  appliedAt?: Readonly<Record<number, number>>
   renames?: readonly Rename[]
   /** The releases that it has declared while `syncPolicy.disposable` was set. */
   disposable?: readonly string[]

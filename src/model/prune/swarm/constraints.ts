@@ -1,8 +1,7 @@
 /** Evaluates placement constraints as Swarm does. Keys and values ignore case, but the names of labels do not. */
 import { valueAt, type JsonMap } from '../document.ts'
-import type { SwarmNode } from '../sweep/facts.ts'
 
-export interface PlacementNode extends SwarmNode {
+interface Node {
   /** By constraint key, such as `node.role` or `node.labels.disk`. */
   attributes: ReadonlyMap<string, string>
 }
@@ -13,17 +12,18 @@ interface Constraint {
   value: string
 }
 
-const constraintsOf = (service: JsonMap): Constraint[] => {
-  const texts = valueAt(service, ['TaskTemplate', 'Placement', 'Constraints'])
-  return (Array.isArray(texts) ? texts : []).flatMap((text) => {
-    const [, name, operator = '', value = ''] = (typeof text === 'string' && /^([^=!]+)(==|!=)(.*)$/.exec(text)) || []
+export const constraintTextsOf = (service: JsonMap): string[] =>
+  (valueAt(service, ['TaskTemplate', 'Placement', 'Constraints']) ?? []) as string[]
+
+const constraintsOf = (service: JsonMap): Constraint[] =>
+  constraintTextsOf(service).flatMap((text) => {
+    const [, name, operator = '', value = ''] = /^([^=!]+)(==|!=)(.*)$/.exec(text) ?? []
     if (name === undefined) return []
     const key = name.trim().replace(/^(?:(?:node|engine)\.labels\.|.*)/i, (prefix) => prefix.toLowerCase())
     return [{ key, operator, value: value.trim().toLowerCase() }]
   })
-}
 
-const admits = ({ key, operator, value }: Constraint, { attributes }: PlacementNode): boolean => {
+const admits = ({ key, operator, value }: Constraint, { attributes }: Node): boolean => {
   // An address range is not evaluated, so it excludes no node.
   if (key === 'node.ip' && value.includes('/')) return true
   const isEqual = (attributes.get(key) ?? '').toLowerCase() === value
@@ -31,14 +31,9 @@ const admits = ({ key, operator, value }: Constraint, { attributes }: PlacementN
 }
 
 /** Includes nodes that are down or drained, because they may return. */
-export const admittedNodes = (service: JsonMap, nodes: readonly PlacementNode[]): PlacementNode[] => {
+export const admittedNodes = (service: JsonMap, nodes: readonly Node[]): Node[] => {
   const constraints = constraintsOf(service)
   return nodes.filter((node) => constraints.every((one) => admits(one, node)))
-}
-
-export const isPinnedTo = (service: JsonMap, ids: readonly string[], nodes: readonly PlacementNode[]): boolean => {
-  const admitted = admittedNodes(service, nodes)
-  return admitted.length > 0 && admitted.every(({ id }) => ids.includes(id))
 }
 
 /** Equal for equal constraints in any order; empty if the service has none. */
@@ -52,12 +47,13 @@ export const constraintsKey = (service: JsonMap): string =>
 export const namesNode = (service: JsonMap): boolean =>
   constraintsOf(service).some(({ key, operator }) => operator === '==' && (key === 'node.hostname' || key === 'node.id'))
 
-/** The quoted constraints that together admit only the wanted nodes. Swarm has no "or", so several nodes need the others excluded. */
-export const constraintsFor = (wanted: readonly PlacementNode[], all: readonly PlacementNode[]): string[] => {
-  const text = (node: PlacementNode, operator: string): string => {
-    const isUnique = node.hostname !== '' && all.every((one) => one === node || one.hostname.toLowerCase() !== node.hostname.toLowerCase())
-    return isUnique ? `"node.hostname ${operator} ${node.hostname}"` : `"node.id ${operator} ${node.id}"`
-  }
-  if (wanted.length === 1) return wanted.map((one) => text(one, '=='))
-  return all.filter((one) => !wanted.includes(one)).map((one) => text(one, '!='))
+const labelConstraintsOf = (service: JsonMap): Constraint[] =>
+  constraintsOf(service).filter(({ key, operator }) => operator === '==' && /^(?:node|engine)\.labels\./.test(key))
+
+export const selectsByLabel = (service: JsonMap): boolean => labelConstraintsOf(service).length > 0
+
+/** Whether the service selects one node: by hostname, by id, or by labels that only that node has. A role is no pin. */
+export const isPinned = (service: JsonMap, nodes: readonly Node[]): boolean => {
+  const labels = labelConstraintsOf(service)
+  return namesNode(service) || (labels.length > 0 && nodes.filter((node) => labels.every((one) => admits(one, node))).length === 1)
 }

@@ -5,6 +5,8 @@ export interface Dropped {
   pruned: 'before-apply' | 'after-apply' | 'never'
   /** Its release, if all of that was dropped. */
   release?: string
+  /** Prune will delete it without a person, and a restart costs it no data, so a successor may take its ports. */
+  yieldsPorts?: boolean
 }
 
 /** By service name. */

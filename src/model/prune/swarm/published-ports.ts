@@ -1,7 +1,7 @@
 /** Swarm rejects a service that publishes a port of another one, so the order of an apply's writes matters. */
 import { nameIn, type LiveObject, type Observed } from '../diff/observed.ts'
 import { isWriting, type ReleasePlan } from '../diff/plan.ts'
-import { valueAt } from '../document.ts'
+import { valueAt, type JsonMap } from '../document.ts'
 import { removalAdvice, type DroppedServices, type Refusal } from './dropped.ts'
 import type { PortConfig, ReleaseObjects, ServiceSpec } from './types.ts'
 
@@ -21,6 +21,15 @@ export const sharesHostPort = (live: LiveObject, { EndpointSpec: { Ports: ports 
 /** Whether both publish one port, in any mode. */
 export const sharesPort = (live: LiveObject, { EndpointSpec: { Ports: ports = [] } }: ServiceSpec): boolean =>
   specPorts(live).some((port) => Boolean(port.PublishedPort) && ports.some((one) => portText(one) === portText(port)))
+
+/** The dropped services that give up a port to this one. */
+export const yieldingTo = (successor: ServiceSpec, { services }: Observed, dropped: DroppedServices): LiveObject[] =>
+  services.ok ? services.list.filter((one) => dropped.get(nameIn(one.Spec))?.yieldsPorts && sharesPort(one, successor)) : []
+
+export const withoutPortsOf = (live: LiveObject, { EndpointSpec: { Ports: taken = [] } }: ServiceSpec): JsonMap => {
+  const Ports = specPorts(live).filter((port) => !port.PublishedPort || !taken.some((one) => portText(one) === portText(port)))
+  return { ...live.Spec, EndpointSpec: { ...(live.Spec['EndpointSpec'] as JsonMap), Ports } }
+}
 
 /** Whether the service still has a port that only its earlier spec published. */
 export const hasStalePorts = (before: LiveObject, now: LiveObject): boolean => {
@@ -88,7 +97,11 @@ export interface PortQuestion {
 /** For each release, one sentence for each port that Swarm would reject, with the remedy. */
 export const portRefusals = ({ writes, swarm: { services, networks }, dropped }: PortQuestion): Refusal[][] => {
   if (!services.ok || !writes.flat().some((one) => one.EndpointSpec.Ports?.length)) return writes.map(() => [])
-  const holders = portHolders(services.list.filter(({ Spec }) => dropped.get(nameIn(Spec))?.pruned !== 'before-apply'))
+  const givesWay = (live: LiveObject): boolean => {
+    const { pruned, yieldsPorts = false } = dropped.get(nameIn(live.Spec)) ?? {}
+    return pruned === 'before-apply' || (yieldsPorts && writes.flat().some((one) => sharesPort(live, one)))
+  }
+  const holders = portHolders(services.list.filter((one) => !givesWay(one)))
   const lacksIngress = networks.ok && !networks.list.some((one) => one['Ingress'] === true)
   const remedy = ({ holder, port }: PortClash): string => {
     if (dropped.has(holder)) return `${removalAdvice([holder], dropped)}, or use another port`

@@ -1,7 +1,6 @@
 /** The named volumes that a service or a task mounts. */
 import { nameIn } from '../diff/observed.ts'
 import { isMap, valueAt, type JsonMap } from '../document.ts'
-import { namespaceLabel } from './stamp.ts'
 import { mayExpandTo } from './templates.ts'
 
 export interface VolumeMount {
@@ -10,8 +9,8 @@ export interface VolumeMount {
   isWritable: boolean
   /** Its data is not on the node, so every node sees the same. The driver of an external volume is unknown, and counts as local. */
   isRemote: boolean
-  /** The stack does not define the volume, so the mount has no labels for it. */
-  isExternal: boolean
+  /** Its data is in Docker's own folder on one node. A `device` option may name shared storage. */
+  isLocal: boolean
 }
 
 export const networkFileSystems: ReadonlySet<unknown> = new Set(['nfs', 'nfs4', 'cifs', 'smb3', 'ceph'])
@@ -26,8 +25,8 @@ export const volumeMountsOf = (service: JsonMap): VolumeMount[] => {
   return (Array.isArray(mounts) ? mounts : []).filter(isMap).flatMap((mount) => {
     const { Type: type, Source: name, Target: path, ReadOnly: readOnly } = mount
     if (type !== 'volume' || typeof name !== 'string' || name === '') return []
-    const isExternal = valueAt(mount, ['VolumeOptions', 'Labels', namespaceLabel]) === undefined
-    return [{ name, path: typeof path === 'string' ? path : '', isWritable: readOnly !== true, isRemote: isRemote(mount), isExternal }]
+    const isLocal = !isRemote(mount) && valueAt(mount, ['VolumeOptions', 'DriverConfig', 'Options', 'device']) === undefined
+    return [{ name, path: typeof path === 'string' ? path : '', isWritable: readOnly !== true, isRemote: isRemote(mount), isLocal }]
   })
 }
 
@@ -39,6 +38,8 @@ export const reusableMountsOf = (service: JsonMap): VolumeMount[] =>
   volumeMountsOf(service)
     .filter(({ name }) => !uniqueToService.test(name))
     .map((mount) => ({ ...mount, name: mount.name.replace(/\{\{\s*\.Service\.Name\s*\}\}/g, nameIn(service)) }))
+
+export const localVolumesOf = (spec: JsonMap): string[] => reusableMountsOf(spec).flatMap((one) => (one.isLocal ? [one.name] : []))
 
 export const writableMountsOf = (service: JsonMap): VolumeMount[] => reusableMountsOf(service).filter((one) => one.isWritable)
 

@@ -1,11 +1,12 @@
 /** What a plan says about two writers on one volume. */
 import { nameIn } from '../diff/observed.ts'
-import { valueAt, type JsonMap } from '../document.ts'
+import type { JsonMap } from '../document.ts'
 import { nodeText, removeNodeAdvice, type Read, type SwarmNode } from '../sweep/facts.ts'
 import { anonymousVolumesOf } from '../sweep/specs.ts'
+import { overlapsItself } from './binding.ts'
 import { removalAdvice, removeCommand, type DroppedServices, type Refusal } from './dropped.ts'
-import { sharingAdvice, sharingLabel, sharingOf } from './sharing.ts'
-import { reusableMountsOf, writableMountsOf, type VolumeMount } from './volume-mounts.ts'
+import { sharingAdvice, sharingLabel } from './sharing.ts'
+import { reusableMountsOf, type VolumeMount } from './volume-mounts.ts'
 import type { Overlap, Standing, StoppingWriter } from './writers.ts'
 
 /** An overlap with the declared service that it concerns. */
@@ -17,8 +18,8 @@ export interface DeclaredOverlap extends Overlap {
   declared: 'together' | 'apart' | 'unknown'
 }
 
-export const namesText = (names: readonly string[]): string => names.join(', ')
-export const servicesText = (names: readonly string[]): string => `${names.length === 1 ? 'service' : 'services'} ${namesText(names)}`
+const namesText = (names: readonly string[]): string => names.join(', ')
+const servicesText = (names: readonly string[]): string => `${names.length === 1 ? 'service' : 'services'} ${namesText(names)}`
 
 const othersIn = (overlaps: readonly Overlap[]): string[] => [...new Set(overlaps.map((one) => one.other))].toSorted()
 
@@ -99,42 +100,30 @@ export const stoppingText = ({ volume, service, nodeId }: StoppingWriter, nodes:
   return `${mounts} on node ${nodeText(node)}${node.state === 'ready' ? '' : `, which is ${node.state}: ${removeNodeAdvice([node])}`}`
 }
 
-/** The keys that make the old and the new task of a single replica, or of one node, run at once. */
-const startFirstKeys = (service: JsonMap): string[] => {
-  const sections = Object.entries({ UpdateConfig: 'update_config', RollbackConfig: 'rollback_config' })
-  const keys = sections.flatMap(([field, key]) => (valueAt(service, [field, 'Order']) === 'start-first' ? [`deploy.${key}.order`] : []))
-  const isSingle = (valueAt(service, ['Mode', 'Replicated', 'Replicas']) ?? 1) === 1
-  return isSingle && sharingOf(service, service) === 'none' ? keys : []
+export const startFirstWarnings = (declared: JsonMap): string[] => {
+  if (!overlapsItself(declared)) return []
+  const name = nameIn(declared)
+  return [
+    `service ${name} is deployed with stop-first instead of start-first, or two of its tasks would write to one volume: set stop-first; ${sharingAdvice([declared], () => [name])}`,
+  ]
 }
 
-const localVolumesOf = (service: JsonMap): string[] => writableMountsOf(service).flatMap((one) => (one.isRemote ? [] : [one.name]))
-
-/** One warning covers all services of a release. */
-export const startFirstWarnings = (all: readonly JsonMap[]): string[] => {
-  const services = all.filter((one) => startFirstKeys(one).length > 0 && localVolumesOf(one).length > 0)
-  if (services.length === 0) return []
-  const names = services.map(nameIn)
-  const volumes = [...new Set(services.flatMap(localVolumesOf))]
-  const keys = [...new Set(services.flatMap(startFirstKeys))]
-  const overlap = names.length === 1 ? 'uses start-first, so two of its tasks' : 'use start-first, so two tasks of each'
-  const sharing =
-    names.length === 1
-      ? sharingAdvice(services, () => names)
-      : `for shared files, never a database, add each service's own name to ${sharingLabel} in its deploy.labels`
-  const written = `${volumes.length === 1 ? 'volume' : 'volumes'} ${namesText(volumes)}`
-  return [`${servicesText(names)} ${overlap} write to ${written} during an update: set ${keys.join(' and ')} to stop-first; ${sharing}`]
-}
-
-/** A volume's key is part of its name, so renaming the key mounts another volume. */
-export const replacedVolumeWarnings = (live: JsonMap, declared: JsonMap): string[] => {
+/**
+ * Describes each named volume that the declared service loses for an empty one. A volume's key is part of its name, so renaming the key does that.
+ * @param written the volumes that have a recorded last run
+ */
+export const emptiedVolumeTexts = (live: JsonMap, declared: JsonMap, written: readonly string[]): string[] => {
   const onlyIn = (spec: JsonMap, other: JsonMap): VolumeMount[] =>
     reusableMountsOf(spec).filter(({ name }) => !reusableMountsOf(other).some((one) => one.name === name))
   const gained = onlyIn(declared, live)
   return onlyIn(live, declared).flatMap(({ name, path, isRemote }) => {
+    const loses = `service ${nameIn(live)} loses its volume ${name}, and mounts`
+    if (anonymousVolumesOf(declared).includes(path)) return [`${loses} an empty anonymous one instead: give the mount its source again`]
     const next = gained.find((one) => one.path === path) ?? gained[0]
-    if (next === undefined || (isRemote && next.isRemote)) return []
-    const remedy = `unless you have copied the data there, set "name: ${name}" on the new volume`
-    return [`service ${nameIn(live)} loses its volume ${name}, and mounts ${next.name} instead, which starts empty if it is new: ${remedy}`]
+    if (next === undefined || written.includes(next.name) || (isRemote && next.isRemote)) return []
+    return [
+      `${loses} ${next.name} instead, which starts empty if it is new: unless you have copied the data there, set "name: ${name}" on the new volume`,
+    ]
   })
 }
 

@@ -38,7 +38,7 @@ export const newlyWritten = (service: JsonMap, services: readonly LiveObject[]):
 }
 
 /** Whether a job has completed or failed, and neither Swarm nor a scheduler will run it again. */
-const hasFinished = (live: LiveObject, tasks: readonly LiveTask[]): boolean => {
+export const hasFinished = (live: LiveObject, tasks: readonly LiveTask[]): boolean => {
   const own = tasks.filter((one) => one.serviceId === live.ID)
   if (isScheduled(live.Spec) || !own.every(hasEnded)) return false
   const role = roleOf(live.Spec)
@@ -65,8 +65,6 @@ export interface SwarmServices {
 export interface ServiceWrite {
   /** It is created or updated. */
   isWritten: boolean
-  /** Its running tasks may be replaced. */
-  restarts: boolean
 }
 
 export interface Overlap {

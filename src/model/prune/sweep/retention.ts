@@ -1,19 +1,15 @@
 /** Git cannot restore data, so a pruned release's volumes and adopted secrets outlive its stack. Times are in ms. */
 import { iso } from '../../../lib/iso-time.ts'
-import { defaultGraceMs } from '../../settings/sweep.ts'
 import { objectText, releaseKey, type PruneRemoval, type PruneRemovalBody, type Retention } from './unit.ts'
 import { volumeNodeTexts } from './volume-nodes.ts'
 
 const defaultVolumeGraceMs = 7 * 86_400_000
 
 interface Graces {
-  graceMs: number
   volumeGraceMs?: number
 }
 
-/** A shortened prune grace period suggests disposable releases, so their volumes wait only on request. */
-export const volumeGraceOf = ({ graceMs, volumeGraceMs }: Graces): number =>
-  volumeGraceMs ?? (graceMs < defaultGraceMs ? 0 : defaultVolumeGraceMs)
+export const volumeGraceOf = ({ volumeGraceMs = defaultVolumeGraceMs }: Graces): number => volumeGraceMs
 
 /** The volumes and adopted secrets that the removal deletes. */
 export const dataOf = ({ volumeNames, adopted = [] }: PruneRemovalBody): { kind: 'volume' | 'secret'; name: string }[] => [

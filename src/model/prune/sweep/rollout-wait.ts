@@ -26,6 +26,8 @@ interface Deletion extends Pick<Unit, 'droppedAt' | 'hasAnonymousVolumes'> {
   servicesGoneAt?: number | null
   /** The commit is refused only because of its stopped services, so they do not wait for the apply. */
   blocksApply?: boolean
+  graceMs: number
+  now: number
 }
 
 const isFailing = (state: RolloutState): boolean => state === 'failed' || state === 'progressing'
@@ -69,7 +71,12 @@ export const rolloutWait = ({ application, progress, rollout, history }: Depende
   if (state === 'worked')
     return rollout.state === 'failed' && progress === 'pending' ? { ...wait, waitsFor: notAppliedText(application) } : wait
   const cause = `the commit of ${application} has not worked yet (${why})`
-  if (state === 'settling' && steadyAt !== null) return { ...wait, settling: { until: steadyAt, why: cause } }
+  if (state === 'settling' && steadyAt !== null) {
+    // Deploys that work must not postpone the prune for ever.
+    const since = Math.max(history.appliedAt?.[droppedAt] ?? Infinity, ...awaited.map((one) => historyOf(one)?.failedAt ?? 0))
+    const latest = hasAnonymousVolumes ? Infinity : since + 2 * deletion.graceMs
+    return deletion.now >= latest ? wait : { ...wait, settling: { until: Math.min(steadyAt, latest), why: cause } }
+  }
   const waitsFor = progress === 'pending' ? `${notAppliedText(application)} (${why})` : `${cause}; ${overrideText(application)}`
   // The comparison decides about unchanged services. Cancelling at their first failure would hide an outage, and then repeat it.
   const cancels = (one: ServiceRollout): boolean => {

@@ -160,8 +160,6 @@ export interface VolumeNode {
   hostname: string | null
   /** At scale-down, the volume was in use only on other nodes. */
   isStale: boolean
-  /** A service had its data here, and then started on another node. */
-  hasEarlierData?: true
 }
 
 /** Times in ms. */
