@@ -33,8 +33,8 @@ export interface CommandOptions {
 export class CommandError extends BoxError {}
 
 export interface CommandResult extends CommandEnd {
-  /** What cut the command short. After `timeout` and `abort`, the state `ended` means that its process group is verified gone. */
-  endedBy: 'timeout' | 'abort' | 'interrupt' | null
+  /** What cut the command short. After `timeout`, `ttl` and `abort`, the state `ended` means that its process group is verified gone. */
+  endedBy: 'timeout' | 'ttl' | 'abort' | 'interrupt' | null
   /** Why `status` is not the command's own. It is then never 0. */
   failure: BoxError | null
   /** As last read. */
@@ -44,6 +44,8 @@ export interface CommandResult extends CommandEnd {
 export interface Command extends Pick<Started, 'signal' | 'signalAfterGroup' | 'abandon' | 'leader'> {
   /** Never rejects. */
   result: Promise<CommandResult>
+  /** Terminates the command like a timeout, unless it has exited. Its status is then 125. */
+  endForTtl(): void
 }
 
 /** Between SIGTERM and SIGKILL. */
@@ -128,10 +130,14 @@ export const startCommand = (connection: Connection, options: CommandOptions): C
   signal?.throwIfAborted()
   const ownGroup = timeoutMs !== undefined || stdio !== 'inherit'
   const command = connection.start({ words, ignoredSignals, variables, subfolder, stdio, ownGroup, processFile: options.processFile })
-  const cut = Promise.withResolvers<'timeout' | 'abort'>()
+  const cut = Promise.withResolvers<'timeout' | 'ttl' | 'abort'>()
   const abort = (): void => cut.resolve('abort')
   const timer = timeoutMs === undefined ? undefined : setTimeout(() => cut.resolve('timeout'), Math.min(timeoutMs, mostMs))
-  void command.exited?.then(() => clearTimeout(timer))
+  let hasExited = false
+  void command.exited?.then(() => {
+    hasExited = true
+    clearTimeout(timer)
+  })
   signal?.addEventListener('abort', abort)
   let caller: CommandFacts['caller'] = 'waited'
   const wait = async (): Promise<CommandResult> => {
@@ -140,11 +146,15 @@ export const startCommand = (connection: Connection, options: CommandOptions): C
     signal?.removeEventListener('abort', abort)
     if (typeof first !== 'string') return { ...(await judge(connection, first, caller)), endedBy: null }
     options.onTerminate?.()
-    return { ...(await judge(connection, await terminate(command), 'terminated')), endedBy: first }
+    const end = await judge(connection, await terminate(command), 'terminated')
+    return { ...end, ...(first === 'ttl' && { status: failedStatus }), endedBy: first }
   }
   return {
     ...command,
     result: wait(),
+    endForTtl() {
+      if (!hasExited) cut.resolve('ttl')
+    },
     signal(name) {
       caller = 'signalled'
       return command.signal(name)

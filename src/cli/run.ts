@@ -257,6 +257,8 @@ const runToEnd = async (context: Run, prepare: Prepare): Promise<RunResult | Ref
   if (result.kind === 'refused') return result
   const { downloaded } = result
   if (result.endedBy === 'timeout') cli.say(`the command timed out after ${formatDuration(timeout ?? 0)}`)
+  if (result.endedBy === 'ttl')
+    cli.say(`the command was ended before the TTL of ${handle.lease.id}, to save its results. Repeat it with a longer --ttl`)
   reportInterrupt(context, result)
   if (downloaded.state === 'skipped')
     cli.say(`nothing was downloaded, because ${downloaded.why === 'box-gone' ? 'the box is gone' : 'the command may still be running'}`)

@@ -1,6 +1,7 @@
 /** Warns an attached command before its lease reaches its TTL. */
 import { hasEnded, leasePath } from '../client/leases.ts'
 import { formatDuration } from '../lib/duration.ts'
+import { iso } from '../lib/iso-time.ts'
 import { isNearTtl } from '../model/lease/clocks.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
@@ -12,29 +13,35 @@ interface Timed {
   endsByItself(): boolean
 }
 
+interface Timing {
+  /** The remaining time from which a watch renews the TTL. The warning comes only well after that. */
+  renewsBelowSeconds?: number | undefined
+  /** When the command is ended to save its results, in ms. */
+  endTime?: (() => number) | undefined
+}
+
 const leftMsOf = (handle: Timed): number => Math.round((handle.endsAt() - Date.now()) / 1000) * 1000
 
 /** @returns a function that warns if the TTL is near, once for each TTL */
-const ttlWarner = (handle: Timed, renewsBelowSeconds?: number): (() => void) => {
+const ttlWarner = (handle: Timed, { renewsBelowSeconds, endTime }: Timing = {}): (() => void) => {
   let warnedOf: number | null = null
   return () => {
     const [endsAt, leftMs, { id, ttlSeconds, held }] = [handle.endsAt(), leftMsOf(handle), handle.lease]
     if (held || !isNearTtl(leftMs, renewsBelowSeconds ?? ttlSeconds) || warnedOf === endsAt || !handle.endsByItself()) return
     warnedOf = endsAt
+    const effect = endTime ? `so this command is ended at ${iso(endTime())} to save its results` : 'which ends this command'
     handle.holder.reporter.warn(
-      `lease ${id} reaches its TTL in ${formatDuration(leftMs)}, which ends this command; ` +
-        `add time with "leasehold extend ${id} --by DURATION"`,
+      `lease ${id} reaches its TTL in ${formatDuration(leftMs)}, ${effect}; add time with "leasehold extend ${id} --by DURATION"`,
     )
   }
 }
 
 /**
  * Warns while an extension can still let the command finish. The caller's heartbeats keep the lease current.
- * @param renewsBelowSeconds the remaining time from which a watch renews the TTL. The warning comes only well after that
  * @returns a function that ends the watch
  */
-export const warnBeforeTtl = (handle: Timed, renewsBelowSeconds?: number): (() => void) => {
-  const timer = setInterval(ttlWarner(handle, renewsBelowSeconds), 1000).unref()
+export const warnBeforeTtl = (handle: Timed, timing?: Timing): (() => void) => {
+  const timer = setInterval(ttlWarner(handle, timing), 1000).unref()
   return () => clearInterval(timer)
 }
 

@@ -13,6 +13,7 @@ import type { LeaseHandle } from '../handle.ts'
 import { isOverdue } from '../mode.ts'
 import { warnBeforeTtl } from '../ttl-warning.ts'
 import type { BoxUse } from '../use.ts'
+import { endBeforeTtl, losesFilesAtTtl } from './before-ttl.ts'
 import type { RunOptions, Watch } from './options.ts'
 import { below, type Started } from './start.ts'
 
@@ -60,11 +61,11 @@ export const awaitCommand = async (
   handle: LeaseHandle,
   connection: Connection,
   ending: Promise<CommandResult>,
-  watch?: Watch,
+  { watch, endTime }: { watch?: Watch | undefined; endTime?: (() => number) | undefined } = {},
 ): Promise<{ end: CommandResult; durationMs: number }> => {
   const startedAt = performance.now()
   const renewsBelowSeconds = watch?.ttlSeconds === undefined ? undefined : watch.ttlSeconds / 2
-  const end = await ending.finally(warnBeforeTtl(handle, renewsBelowSeconds))
+  const end = await ending.finally(warnBeforeTtl(handle, { renewsBelowSeconds, endTime }))
   const durationMs = Math.round(performance.now() - startedAt)
   if (!end.failure && end.endedBy !== 'abort') await warnOfStoppedServices(handle.holder, connection)
   return { end, durationMs }
@@ -108,12 +109,17 @@ export const supervise = async (
   const { holder, lease } = handle
   const { command, attachments } = started
   const leaseEnd = endReporter(handle)
-  // The command is not terminated from here, because a hold may keep its box.
+  const hasResults = Boolean(options.download ?? started.tree?.returning)
+  const endTime = hasResults && losesFilesAtTtl(handle) ? endBeforeTtl(handle, command) : undefined
+  // The end of the lease does not terminate the command, because a hold may keep its box.
   ended.addEventListener('abort', () => {
     void leaseEnd.report('running', `lease ${lease.id} ended while the command was running: ${(ended.reason as BoxError).why}`)
   })
   const ending = options.supervise?.(command) ?? command.result
-  const { end, durationMs } = await awaitCommand(handle, connection, attachments?.follow(command, ending) ?? ending, options.watch)
+  const { end, durationMs } = await awaitCommand(handle, connection, attachments?.follow(command, ending) ?? ending, {
+    watch: options.watch,
+    endTime,
+  })
   if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
   else if (end.problem !== null) holder.reporter.notice(end.problem)
   // These round trips overlap the calls below.

@@ -1,0 +1,44 @@
+/** Ends an attached command in time to save the results that its lease's TTL would delete. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Command } from '../../box/command.ts'
+import { getLease } from '../../box/lease/get.ts'
+import { unlessAborted } from '../../lib/deadline.ts'
+import { collectionTime } from '../../model/lease/collection.ts'
+import { keepsFiles } from '../../model/lease/stopped.ts'
+import { isHeld } from '../explanation.ts'
+import type { LeaseHandle } from '../handle.ts'
+
+const pollMs = 500
+const readMs = 3000
+
+/** A process box writes to the caller's folder, and without a coordinator the TTL only stops a Docker box. */
+export const losesFilesAtTtl = (handle: LeaseHandle): boolean =>
+  handle.lease.provider !== 'process' && !(handle.holder.direct && keepsFiles(handle.lease))
+
+/** Another command may have extended the lease or put a hold on it. If that cannot be read, the known TTL applies. */
+const isReprieved = async (handle: LeaseHandle): Promise<boolean> => {
+  const { holder, lease } = handle
+  const signal = AbortSignal.timeout(readMs)
+  const [latest, hasHold] = await Promise.all([
+    getLease(holder.client, lease.id, undefined, signal).catch(() => lease),
+    unlessAborted(isHeld(holder, lease.id), signal).catch(() => false),
+  ])
+  if (latest.ttlSeconds > handle.lease.ttlSeconds) handle.lease = latest
+  return hasHold
+}
+
+/** @returns a function that gives the time at which the command will be ended, in ms */
+export const endBeforeTtl = (handle: LeaseHandle, command: Command): (() => number) => {
+  const startedAt = Date.now()
+  const endTime = (): number => collectionTime({ endsAt: handle.endsAt(), ttlMs: handle.lease.ttlSeconds * 1000, startedAt })
+  const isDue = (): boolean => Date.now() >= endTime() && Date.now() < handle.endsAt() && handle.endsByItself() && !handle.lease.held
+  const ended = new AbortController()
+  void command.result.then(() => ended.abort())
+  const follow = async (): Promise<void> => {
+    do await sleep(pollMs, undefined, { signal: ended.signal })
+    while (!isDue() || (await isReprieved(handle)) || !isDue())
+    command.endForTtl()
+  }
+  follow().catch(() => {})
+  return endTime
+}
