@@ -72,7 +72,7 @@ export const define = (command: Command, cli: Cli): void => {
   )
   command.addHelpText(
     'after',
-    "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the lease, box or connection ended first, or an install, download, --watch or --sync-back failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
+    "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the lease, box or connection ended first, or an install, download, --watch or --sync-back failed;\n         also instead of 0, if another checkout or branch changed the box's files meanwhile\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
   command.exitOverride((error) => {
     if (error.code === 'commander.unknownOption') cli.say('put options for the command or job after "--", or see "leasehold run --help"')
@@ -197,7 +197,9 @@ const runInLease = async (context: Run): Promise<number> => {
   await reportSyncBack(context, result)
   await releaseOrKeep(context, result)
   if (result.endedBy === 'timeout' && result.state !== 'unknown') return exitCodes.timedOut
-  return isUnsaved(result) && result.status === 0 ? exitCodes.runFailed : result.status
+  const isServer = options.isServer === true || options.watch !== undefined || options.ports !== undefined
+  const isDoubtful = result.filesReplaced === true && !isServer
+  return (isUnsaved(result) || isDoubtful) && result.status === 0 ? exitCodes.runFailed : result.status
 }
 
 const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> => {

@@ -28,7 +28,7 @@ export interface AttachOptions extends Abortable {
   env?: Readonly<Record<string, string>>
   /** The working folder, such as the `cwd` of an earlier `Box`. */
   cwd?: string
-  /** Receives problems that fail no call, such as a missed heartbeat. Default: they are dropped. */
+  /** Receives problems that fail no call, such as a missed heartbeat. Default: `process.emitWarning`. */
   onWarning?: (message: string) => void
 }
 

@@ -30,7 +30,7 @@ const withHolder = async (options: api.AttachOptions, open: (holder: Holder, ope
   const variables = checkVariables(options.env)
   signal.throwIfAborted()
   if (process.platform === 'win32') throw invalidInput(windowsRefusal)
-  const warn = (text: string): void => onWarning?.(text)
+  const warn = (text: string): void => (onWarning ? onWarning(text) : process.emitWarning(text, 'LeaseholdWarning'))
   const io = {
     environment: { ...environment, ...(url && { LEASEHOLD_URL: url }), ...(token && { LEASEHOLD_TOKEN: token }) },
     folder: process.cwd(),

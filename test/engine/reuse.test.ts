@@ -71,7 +71,7 @@ eachStore('a reuse name', (open, database) => {
     expect((await again({ withholdToken: true })).reused).toBe(false)
   })
 
-  it('warns of changed backend settings, and refuses if a new box may be more isolated', async () => {
+  it('warns of changed backend settings, and refuses if a new box may be more isolated or has another image', async () => {
     const { again, context } = await start()
     const set = (config) =>
       context.store.write(({ db }) =>
@@ -80,12 +80,14 @@ eachStore('a reuse name', (open, database) => {
           .set({ config: JSON.stringify(config) })
           .execute(),
       )
-    await set({ image: 'newer', pageSize: 5, setup: 'true' })
+    await set({ diskGB: 50, pageSize: 5, setup: 'true' })
     expect((await again()).warnings).toEqual([
-      expect.stringMatching(/: the backend's image setting has changed; the setup script has changed\./),
+      expect.stringMatching(/: the backend's diskGB setting has changed; the setup script has changed\./),
     ])
-    await set({ runtimeClass: 'gvisor' })
-    await expect(again()).rejects.toMatchObject({ code: 'reuse_conflict' })
+    for (const config of [{ runtimeClass: 'gvisor' }, { image: 'newer' }]) {
+      await set(config)
+      await expect(again()).rejects.toMatchObject({ code: 'reuse_conflict' })
+    }
   })
 
   it.each([

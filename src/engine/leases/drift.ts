@@ -17,5 +17,5 @@ export const driftOf = async (context: EngineContext, box: LeasedBox): Promise<D
     lease.fleet === null ? null : await context.store.read((session) => fleetById(session, fleetId(lease.project, lease.fleet ?? '')))
   if (instance.setup !== (fleet?.setup ?? config['setup'] ?? null))
     recorded.push({ setting: 'setup', text: 'the setup script has changed', isLessIsolated: false })
-  return [...read, ...recorded.filter(({ setting }) => !read.some((one) => one.setting === setting))]
+  return [...read, ...recorded.filter(({ setting, isOtherImage }) => isOtherImage || !read.some((one) => one.setting === setting))]
 }

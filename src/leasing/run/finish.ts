@@ -18,6 +18,8 @@ export interface RunResult extends CommandResult, Results {
   kind: 'ran'
   /** Where the command started, below the box's working folder. */
   subfolder: string
+  /** Another checkout or branch changed the box's files during the command. */
+  filesReplaced?: boolean
 }
 
 export const downloadLeftovers = (downloaded: Downloaded, wanted: readonly string[]): Omit<Leftovers, 'edits'> => {
@@ -67,5 +69,5 @@ export const finish = async (
   if (wereReplaced === null && !handle.isOwn && !options.signal.aborted && !isGone(lease))
     holder.reporter.warn("could not check whether another checkout replaced the box's files during the command")
   if (hasFailed && isGone(lease)) await leaseEnd.report('ended', null)
-  return { kind: 'ran', ...end, ...results, subfolder: started.subfolder, lease }
+  return { kind: 'ran', ...end, ...results, subfolder: started.subfolder, lease, filesReplaced: wereReplaced === true }
 }

@@ -8,6 +8,8 @@ export interface Drift {
   text: string
   /** A new box would be, or may be, more isolated. */
   isLessIsolated: boolean
+  /** The backend names another image now. A tag that has moved does not count. */
+  isOtherImage?: boolean
 }
 
 type Settings = Readonly<Record<string, unknown>>
@@ -61,4 +63,5 @@ export const settingsDrift = (made: Settings, config: Settings, machine: Machine
       setting: key,
       text: `the backend's ${key} setting has changed`,
       isLessIsolated: isolates[key]?.(config[key], isSet(made[key])) ?? false,
+      ...(key === 'image' && { isOtherImage: true }),
     }))

@@ -82,6 +82,8 @@ export const decideReuse = (lease: NamedLease, request: ReuseRequest, stage: 'be
       differences: ['a new box may be more isolated', ...lease.drift.map(({ text }) => text)],
       onlyKeyDiffers: false,
     }
+  const otherImage = lease.drift.find(({ isOtherImage }) => isOtherImage)
+  if (otherImage) return { kind: 'conflict', differences: [otherImage.text], onlyKeyDiffers: false }
   const idleSeconds = Math.max(lease.idleSeconds, request.idleSeconds)
   if (lease.life === 'endless')
     return { kind: 'reuse', renewal: { ttlSeconds: lease.ttlSeconds, idleSeconds }, leftMs: Infinity, isShort: false }
