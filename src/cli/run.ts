@@ -20,6 +20,7 @@ import type { LeaseView } from '../model/wire/index.ts'
 import { endUnusedLease, isUnsaved, leaveRunning, releaseOrKeep, reportSyncBack, type Run } from './leasing/after-run.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { acquireWithProgress } from './leasing/create-lease.ts'
+import { checkFallback } from './leasing/fallback.ts'
 import { hintAtFirstWord } from './leasing/first-word.ts'
 import { leaseRequest, withLeaseOptions } from './leasing/request.ts'
 import { readRunOptions, type RunOptions } from './leasing/run-options.ts'
@@ -97,7 +98,9 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   if (options.ports) await (await import('../box/ports/index.ts')).checkExactPorts(options.ports.named)
   const session = await cli.session(flags).catch(ownFailure)
   const holder = holderOf(cli, session, flags, folder)
-  reportMode(holder, { isChosen: flags['direct'] === true, mayBeWarm: options.id !== undefined || Boolean(flags['reuse']) })
+  const runsHere = options.id === undefined && (await checkFallback(cli, session, flags).catch(ownFailure))
+  if (runsHere) holder.reporter.info(`the command runs on this computer, in ${folder} (direct mode, provider process)`)
+  reportMode(holder, { isChosen: flags['direct'] === true, mayBeWarm: runsHere || options.id !== undefined || Boolean(flags['reuse']) })
   if (options.id === undefined && options.job === undefined) await hintAtFirstWord(cli, holder, options.words)
   await options.approve?.(session)
   const intent = options.reclaim ? 'reclaim' : 'use'

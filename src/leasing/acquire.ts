@@ -14,6 +14,7 @@ import type { Direct } from './direct/types.ts'
 import type { Holder } from './holder.ts'
 import { autoCleanupOf } from './session.ts'
 import { type Ending, endingText } from '../model/direct/watcher.ts'
+import { noteProvider } from './used-boxes.ts'
 
 export interface AcquireOptions {
   /** A lease id chosen by the caller, which makes the create idempotent. */
@@ -117,9 +118,12 @@ export const createLease = async (holder: Holder, request: LeaseRequest, options
   const done = new AbortController()
   const following = followProgress(holder, id, { ...options, signal: done.signal }).catch(() => {})
   try {
-    if (holder.direct) return await createDirectly(holder, holder.direct, request, { ...options, id })
     const onAccepted = (answer: LeaseAnswer): void => reportChanges(holder, request, answer)
-    return await createClaimedLease({ ...holder, intent: options.intent, request, id, isFixedID: fixedID !== null, signal, onAccepted })
+    const created = await (holder.direct
+      ? createDirectly(holder, holder.direct, request, { ...options, id })
+      : createClaimedLease({ ...holder, intent: options.intent, request, id, isFixedID: fixedID !== null, signal, onAccepted }))
+    noteProvider(holder, created.lease.provider)
+    return created
   } finally {
     done.abort()
     await following

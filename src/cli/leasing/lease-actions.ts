@@ -44,6 +44,7 @@ export const defineCreate = (
     const fixedID = typeof flags['id'] === 'string' ? flags['id'] : null
     if (fixedID !== null && !isLeaseId(fixedID)) throw usageError(`--id: ${JSON.stringify(fixedID)} is not lh_ and 12 hex digits`)
     const session = await cli.session(flags)
+    await checkFallback(cli, session, flags)
     await approve?.(session)
     const interrupts = catchInterrupts()
     try {
