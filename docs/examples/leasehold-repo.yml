@@ -19,5 +19,5 @@ sync: true
 
 # jobs:
 #   test: # leasehold run --job test
-#     run: npm test
+#     run: npm test --
 #     download: [coverage]

@@ -11,6 +11,7 @@ import { node } from './languages/node.ts'
 import { reachedScripts } from './languages/scripts.ts'
 import { action, missing, type Note, remark } from './notes.ts'
 import { otherJobs, otherProjects, otherSuites } from './omissions.ts'
+import { takingArguments } from './package-manager.ts'
 import { callsGit, chooseProject, entryOf, fileNeedingGit, imageOf, type Project } from './project.ts'
 import { translateServices } from './services.ts'
 import { translateSteps } from './steps.ts'
@@ -64,7 +65,7 @@ const devJobOf = ({ folder, files, language }: Project, toolings: Tooling[], pre
   if (kindOf(called) === 'publish') return { notes: [remark(`"${command}", because it may publish`)] }
   const run = [...prefix, ...(folder ? [`cd ${shellWord(folder)}`] : []), command].join('\n')
   const notes = need ? [action(`the dev script needs ${need}, which the box lacks; edit jobs.dev.run`)] : []
-  return { job: { run, watch: true, ports: 'auto' }, notes }
+  return { job: { run: takingArguments(run, toolings.map(({ setup }) => setup).join()), watch: true, ports: 'auto' }, notes }
 }
 
 export const planStarter = (repository: Repository): Starter => {
@@ -130,7 +131,7 @@ export const planStarter = (repository: Repository): Starter => {
     ...(Object.keys(env).length > 0 ? [{ key: 'env', value: env, source }] : []),
     {
       key: 'jobs',
-      value: { test: { env: testEnv, run }, ...(dev.job && { dev: dev.job }) },
+      value: { test: { env: testEnv, run: takingArguments(run, install.run) }, ...(dev.job && { dev: dev.job }) },
       source: entry.command === null ? source : entrySource,
       ...(dev.job && names.length > 0 && { comment: sharing }),
     },

@@ -38,6 +38,19 @@ export const nodeManagerOf = (read: Files['read'], workflow?: { scripts: string[
   return { name, lockfile, providedBy, install: `${name} install${lockfile ? ' --frozen-lockfile' : ''}` }
 }
 
+/**
+ * npm, Composer and pnpm 6 take the flags after a script's name for themselves, so a job that ends in such a call gets `--`.
+ * @param setup names the version of pnpm
+ */
+export const takingArguments = (script: string, setup: string): string => {
+  const [last = ''] = script.split(/\n|&&|;/).slice(-1)
+  const managers = /pnpm@6\b/.test(setup) ? 'npm|pnpm' : 'npm'
+  const callsScript = new RegExp(
+    String.raw`^\s*(\w+=\S* )*((${managers}) (\S+ )*?(test|t|start|run|run-script)|composer (?!exec)\S+)( |$)`,
+  ).test(last)
+  return callsScript && !/ --( |$)|[|<>#)]/.test(last) ? `${script} --` : script
+}
+
 export const pythonManagers = [
   { name: 'uv', lockfile: 'uv.lock', install: 'uv sync --locked' },
   { name: 'poetry', lockfile: 'poetry.lock', install: 'poetry install' },
@@ -66,8 +79,9 @@ const otherManagers: PlainCommands[] = [
 export const plainCommandsOf = (read: Files['read']): PlainCommands | undefined => {
   const { name, lockfile, providedBy, install } = nodeManagerOf(read)
   if (lockfile === undefined) return otherManagers.find((one) => read(one.lockfile) !== null)
-  if (providedBy === null) return { lockfile, install, test: 'npm test' }
+  if (providedBy === null) return { lockfile, install, test: 'npm test --' }
   const program = `npx --yes ${providedBy === 'corepack' ? `corepack ${name}` : providedBy}`
-  // "bun test" is Bun's own runner, not the script.
-  return { lockfile, install: install.replace(name, program), test: `${program} ${name === 'bun' ? 'run test' : 'test'}` }
+  // "bun test" is Bun's own runner, and "pnpm test" takes flags for itself.
+  const test = takingArguments(`${name} run test`, providedBy).replace(name, program)
+  return { lockfile, install: install.replace(name, program), test }
 }

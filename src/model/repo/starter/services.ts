@@ -107,7 +107,9 @@ export const translateServices = (job: Job): { services: Services; job: Job; not
       if (nameInBox(name) !== name)
         notes.push(action(`the service ${name} is named ${nameInBox(name)} in the box; change any file that has the old host name`))
       const note = dropped.every((one) => /^--(name|shm-size|tmpfs|mount|restart|memory|cpus|ulimit)$/.test(one)) ? remark : action
-      if (dropped.length > 0) notes.push(note(`the service ${name} also had: ${dropped.join(', ')}`))
+      const hasFiles = dropped.some((one) => /^(volumes|-v|--volume)$/.test(one))
+      const instead = hasFiles ? '; run any start-up SQL from jobs.test.run instead, as with "psql -f"' : ''
+      if (dropped.length > 0) notes.push(note(`the service ${name} also had: ${dropped.join(', ')}${instead}`))
     }
   }
   const steps = job.steps.map((step): Step => ({ ...step, script: redirect(step.script), env: rewrite(step.env, redirect) }))

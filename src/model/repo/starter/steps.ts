@@ -142,12 +142,17 @@ const sharedVariables = (job: Job, steps: Step[]): Variables => {
   return { ...job.env, ...Object.fromEntries(shared) }
 }
 
+const staticCheck =
+  /^(?!echo|printf|cat|cd|ls)(\S+ ){0,2}(\S*lint|format|fmt|typecheck|prettier|rubocop|ruff|flake8|mypy|phpstan|clippy|vet)\b/
+
 /** @param place whether the step comes before the job's last test */
 const noteOn = (plan: Plan, step: Step, { main, added }: Tests, place: 'before' | 'after'): Note[] => {
   const { script, kind, folder, condition, calls } = step
   const hasOwnVariables = !hasVariablesOf(step, main, plan.services)
   const isRepeat = isEntry(step, plan) && !isSkipped(condition)
   const isLiteralRepeat = isRepeat && !hasOwnVariables && plan.entry.command?.split('\n').map(bare).includes(bare(script))
+  if (kind === 'irrelevant' && commandsOf(script).some((command) => staticCheck.test(command)))
+    return [remark(`the workflow's step "${summaryOf(script)}"; to run that check, add a job for it`)]
   if (kind === 'irrelevant' || isLiteralRepeat) return []
   const effect = kind === 'install' ? null : sideEffectOf(plan.files, step, plan.services)
   const obstacle = effect ?? obstacleIn(plan, step)
