@@ -10,7 +10,7 @@ import { protectionOf } from '../box/tree/pairing.ts'
 import { type CopiedBox, noteFetched } from '../box/unsaved.ts'
 import type { LeaseHandle } from '../leasing/handle.ts'
 import type { Access } from '../model/wire/index.ts'
-import { useBox, warnIfClaimed, type UsedBox } from './leasing/use-box.ts'
+import { requireClaim, useBox, type UsedBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
@@ -25,6 +25,7 @@ export const define = (command: Command, cli: Cli): void => {
     )
     .usage('[options] <source...> <destination>')
     .argument('<path...>', 'the sources, then the destination; write a local path that contains a colon as ./PATH')
+    .option('--reclaim', "take over the lease's claim from another repository")
     .option('-q, --quiet', 'print only warnings and errors')
     .addOption(new Option('-r, --recursive').hideHelp())
   withJson(withConnection(withConnectTimeout(command)))
@@ -72,8 +73,8 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
     }
     cli.show(flags, { files }, () => '')
   }
-  const inRunning = ({ handle, context, connection, signal }: UsedBox): Promise<void> => {
-    if (!from) warnIfClaimed(handle.holder, handle.lease)
+  const inRunning = async ({ handle, context, connection, signal }: UsedBox): Promise<void> => {
+    if (!from) await requireClaim(handle, flags)
     const how: Copy = {
       box: connection.shell(signal),
       sharesFiles: isProcessBox(connection.access),

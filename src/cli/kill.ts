@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { recordEnd, stopDetached } from '../box/detached/index.ts'
 import { type DetachedResult, readStoppedDetached } from '../box/detached/stopped.ts'
 import type { LeaseView } from '../model/wire/index.ts'
-import { noDetachedCommand, useBox, warnIfClaimed } from './leasing/use-box.ts'
+import { noDetachedCommand, requireClaim, useBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError } from './support/errors.ts'
@@ -16,6 +16,7 @@ export const define = (command: Command, cli: Cli): void => {
         'the output stay; "leasehold stop" releases the lease.',
     )
     .argument('<id|slug>')
+    .option('--reclaim', "take over the lease's claim from another repository")
   withJson(withConnection(withConnectTimeout(command)))
   examples(command, 'kill brave-otter')
   act(command, (flags, id = '') =>
@@ -25,7 +26,7 @@ export const define = (command: Command, cli: Cli): void => {
       id,
       'read',
       async ({ handle, context, connection, signal }) => {
-        warnIfClaimed(handle.holder, handle.lease)
+        await requireClaim(handle, flags)
         const { killed, detached } = await stopDetached(context, connection, signal)
         if (detached === null) return noDetachedCommand(connection.lease)
         await recordEnd(context, connection, detached, signal)

@@ -1,4 +1,5 @@
 /** `leasehold stop ID`, also `release`: ends a lease, deletes its box even if it is kept, and waits until that is verified. */
+import { existsSync } from 'node:fs'
 import { Option, type Command } from 'commander'
 import { attachToStop, type LeaseHandle } from '../leasing/handle.ts'
 import { readHidden } from '../leasing/hidden.ts'
@@ -9,7 +10,6 @@ import { thisTree } from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
-import { warnIfClaimed } from './leasing/use-box.ts'
 import {
   accountText,
   backstopWarning,
@@ -61,8 +61,13 @@ const stop = async (cli: Cli, flags: StopFlags, identifier: string): Promise<voi
   if (handle === null) return
   // With --mine, the warning came before the question.
   const unsaved = flags.retain || flags['mine'] ? null : unsavedWarning(handle.holder, handle.lease)
-  // Direct mode and --reuse refuse instead.
-  if (!handle.holder.direct && !flags.reclaim && flags.reuse === undefined) warnIfClaimed(handle.holder, handle.lease)
+  const foreign = flags.reclaim ? null : handle.holder.keeper.foreignClaim(handle.lease.id)
+  const refusesForeign = handle.holder.direct !== undefined || flags.reuse !== undefined
+  if (foreign && !refusesForeign)
+    cli.warn(`lease ${handle.lease.id} is claimed by another repository, ${foreign.repoRoot}, which may still be using it`)
+  // A missing folder may be on a disk that is not mounted.
+  if (foreign && refusesForeign && !existsSync(foreign.repoRoot))
+    cli.warn(`the folder that has claimed this lease no longer exists: ${foreign.repoRoot}`)
   const releasing = handle.release({
     box: flags.retain ? 'retain' : 'delete',
     ifInUse: flags.reuse === undefined ? 'release' : 'leave',

@@ -137,17 +137,19 @@ const branchTest = async (holder: Holder): Promise<(lease: LeaseView) => boolean
   return ({ reuse = '' }) => reuse.startsWith(prefix) && current.some((one) => !differingAspects(one.reuse ?? '', reuse).includes('branch'))
 }
 
+/** The live leases of this work tree's current branch, from the one that was used last. */
+export const branchLeases = async (holder: Holder): Promise<LeaseView[]> =>
+  (await myLiveLeases(holder.client)).filter(await branchTest(holder)).toSorted(byLastUse)
+
 /**
  * Turns `.` into the id of the lease that this work tree and branch used last. Any other name is returned as it is.
  * @param orDeleted also accepts a lease whose box is gone
  */
 export const resolveThisTree = async (holder: Holder, name: string, { orDeleted = false } = {}): Promise<string> => {
   if (name !== thisTree) return name
-  const isOfBranch = await branchTest(holder)
-  const leases = (await myLiveLeases(holder.client)).filter(isOfBranch)
-  const [latest] = leases.toSorted(byLastUse)
+  const [latest] = await branchLeases(holder)
   if (latest) return latest.id
-  const last = (await myRecentLeases(holder)).find(isOfBranch)
+  const last = (await myRecentLeases(holder)).find(await branchTest(holder))
   if (last && (orDeleted || !isGone(last))) return last.id
   const earlier = last ? `; its last lease is ${last.state}: see "leasehold explain ${last.id}"` : ''
   throw new ApiError(404, { error: 'not_found', message: `this work tree has no active lease on this branch${earlier}` })

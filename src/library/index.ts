@@ -6,7 +6,10 @@ import { acquireLease, attachLease, usability } from '../leasing/handle.ts'
 import { createHolder, type Holder } from '../leasing/holder.ts'
 import { noticeText } from '../leasing/notices.ts'
 import { openSharedSession } from '../leasing/shared-session.ts'
+import { branchLeases } from '../leasing/work-tree.ts'
 import { windowsRefusal } from '../lib/host.ts'
+import { tokenWithheld } from '../model/labels/index.ts'
+import { thisTree } from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type * as api from './api.ts'
 import { boxOf, deleteBox, type Opening } from './box.ts'
@@ -22,6 +25,16 @@ const refuseUnnamedProcess = (lease: LeaseView, { provider }: api.AttachOptions)
   throw invalidInput(
     `backend ${lease.backend} has process boxes, which run commands on this machine as your user, without a sandbox. ` +
       "Choose another, as with provider: 'docker', or accept that with provider: 'process'",
+  )
+}
+
+/** The library's boxes have no lease token, so the command line's box of this branch can never be the same one. */
+const refuseSecondBox = async (holder: Holder): Promise<void> => {
+  const leases = await branchLeases(holder)
+  const [existing] = leases
+  if (existing === undefined || leases.some(({ labels }) => labels['lease_token'] === tokenWithheld.lease_token)) return
+  throw invalidInput(
+    `this work tree and branch already have a box of the command line, ${existing.slug}. Use it with attachBox('.'), or choose another reuse name`,
   )
 }
 
@@ -60,6 +73,7 @@ export const openBox: typeof api.openBox = async (options = {}) => {
   checkKeys(options, [...Object.keys(requestTypes), ...sharedKeys])
   const given = checkRequest(options)
   return await withHolder(options, async (holder, opening) => {
+    if (given.reuse === thisTree) await refuseSecondBox(holder)
     const project = holder.settings.project.value
     const handle = await acquireLease(
       holder,

@@ -65,7 +65,7 @@ it('init translates the workflow that runs the tests, and reads nothing through 
     env: { DB: 'shop', DATABASE_URL: 'postgres://localhost:5432/shop' },
   })
   expect([jobs.get('test'), sources.image]).toEqual([
-    { env: { CI: 'true' }, run: 'npm run db:migrate\nnpm run test:ci' },
+    { env: { CI: 'true' }, run: 'npm run db:migrate\nnpm run test:ci --' },
     '.github/workflows/ci.yml, job test',
   ])
   expect([verdict, notTranslated.join('\n')]).toEqual([

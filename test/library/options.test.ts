@@ -126,3 +126,15 @@ it('refuses Windows before it leases anything', async () => {
   for (const one of await Promise.allSettled(opening))
     expect(one.reason).toMatchObject({ code: 'invalid_input', message: expect.stringContaining('WSL') })
 })
+
+it("refuses the reuse name of the command line's box, and passes warnings to the process by default", async () => {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  const cwd = vi.spyOn(process, 'cwd').mockReturnValue(world.folder)
+  onTestFinished(() => [emitWarning, cwd].forEach((spy) => spy.mockRestore()))
+  const options = { ...world.options, reuse: '.', ttlSeconds: 999_999, onWarning: undefined }
+  await (await openBox(options)).release()
+  expect(emitWarning).toHaveBeenCalledWith(expect.stringContaining('above the cap'), 'LeaseholdWarning')
+  await cli('warmup --reuse . --provider process')
+  await expect(openBox(options)).rejects.toMatchObject(refusal('invalid_input', "attachBox('.')"))
+  await cli('stop --reuse .')
+})

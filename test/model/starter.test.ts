@@ -93,8 +93,8 @@ it.each([
 })
 
 it.each([
-  ['postgres://localhost/shop', 'npm run reset\nnpm test', 'complete'],
-  ['postgres://db.example.invalid/shop', 'npm test', 'partial'],
+  ['postgres://localhost/shop', 'npm run reset\nnpm test --', 'complete'],
+  ['postgres://db.example.invalid/shop', 'npm test --', 'partial'],
 ])('with the database %s, a script that resets it gives the job %j', (url, run, verdict) => {
   const texts = { 'package.json': manifest({ test: 'jest', reset: 'prisma migrate reset' }) }
   const job = { env: { DATABASE_URL: url }, steps: steps('npm run reset', 'npm test') }
@@ -185,9 +185,28 @@ it.each([
 })
 
 it.each([
-  [{ start: 'ng serve' }, 'npm run start'],
-  [{ start: 'ng serve', dev: 'vite' }, 'npm run dev'],
+  [{ start: 'ng serve' }, 'npm run start --'],
+  [{ start: 'ng serve', dev: 'vite' }, 'npm run dev --'],
   [{ start: 'node dist/server.js' }, undefined],
 ])('with the scripts %j, the dev job runs %s', (scripts, run) => {
   expect(plan({ 'package.json': manifest({ test: 'jest', ...scripts }) }).jobs.dev?.run).toBe(run)
+})
+
+it.each([
+  ['package-lock.json', '', 'npm test --', 'npm run dev --'],
+  ['pnpm-lock.yaml', "lockfileVersion: '9.0'", 'pnpm run test', 'pnpm run dev'],
+  ['pnpm-lock.yaml', 'lockfileVersion: 5.3', 'pnpm run test --', 'pnpm run dev --'],
+  ['yarn.lock', '', 'yarn run test', 'yarn run dev'],
+  ['bun.lock', '', 'bun run test', 'bun run dev'],
+])('with %s (%s), the jobs pass their arguments to the scripts', (lockfile, lock, test, dev) => {
+  const texts = { 'package.json': manifest({ test: 'jest', dev: 'vite' }), [lockfile]: lock }
+  expect(Object.values(plan(texts).jobs).map(({ run }) => run.split('\n').at(-1))).toEqual([test, dev])
+  expect(plainCommandsOf((path) => texts[path] ?? null).test.replace(/^npx --yes (\w+)\S*/, '$1')).toBe(test)
+})
+
+it("notes a workflow's lint step, and says how to run a service's start-up SQL", () => {
+  const db = { image: 'postgres', volumes: ['./init.sql:/docker-entrypoint-initdb.d/init.sql'] }
+  const jobs = { test: { services: { db }, steps: steps('npm run lint', 'echo lint', 'npm test') } }
+  const texts = plan({ 'package.json': manifest({ test: 'jest', lint: 'eslint .' }) }, jobs).notes.map(({ text }) => text)
+  expect(texts).toEqual([expect.stringContaining('"npm run lint"'), expect.stringContaining('start-up SQL from jobs.test.run')])
 })

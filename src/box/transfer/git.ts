@@ -1,6 +1,6 @@
 /** Runs git for `--sync`. */
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
@@ -55,6 +55,22 @@ export const gitIn =
         .end(input)
     })
 
-/** With its line break. Empty on a detached HEAD. */
-export const currentBranch = ({ folder, environment }: { folder: string; environment: Environment }): Promise<string> =>
-  gitIn(folder, environment)(['branch', '--show-current'])
+interface Checkout {
+  folder: string
+  environment: Environment
+}
+
+/** The branch of a rebase that has stopped, which detaches HEAD. Empty if there is none. */
+export const rebasedBranch = async ({ folder, environment }: Checkout): Promise<string> => {
+  const gitFolder = (await gitIn(folder, environment)(['rev-parse', '--absolute-git-dir'])).trimEnd()
+  const file = ['rebase-merge', 'rebase-apply'].map((state) => join(gitFolder, state, 'head-name')).find((one) => existsSync(one))
+  return (file && /^refs\/heads\/(.+)/.exec(readFileSync(file, 'utf8'))?.[1]) ?? ''
+}
+
+/** With its line break. Empty on a detached HEAD, except during a rebase. */
+export const currentBranch = async (checkout: Checkout): Promise<string> => {
+  const current = await gitIn(checkout.folder, checkout.environment)(['branch', '--show-current'])
+  if (current !== '') return current
+  const rebased = await rebasedBranch(checkout)
+  return rebased && `${rebased}\n`
+}

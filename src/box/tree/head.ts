@@ -1,6 +1,6 @@
 /** Reads the checkout's branch, which a sync records and a return checks. */
 import { type BranchRelation, compareBranches, type Head } from '../../model/repo/return-check.ts'
-import { gitIn } from '../transfer/git.ts'
+import { gitIn, rebasedBranch } from '../transfer/git.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 
 type Checkout = Pick<WorkTree, 'root' | 'environment'>
@@ -13,7 +13,8 @@ export const readHead = async ({ root, environment }: Checkout): Promise<Head> =
   const branches = Array.from(listing.matchAll(/ refs\/heads\/(\S+)$/gm), ([, name = '']) => name)
   const [, commit = '', name] = /^\*(\w+) (?:refs\/heads\/(\S+)$)?/m.exec(listing) ?? []
   // A branch without a commit is not listed.
-  const branch = commit === '' ? shortName(await git(['symbolic-ref', 'HEAD'])) : (name ?? commit)
+  if (commit === '') return { branch: shortName(await git(['symbolic-ref', 'HEAD'])), commit, branches }
+  const branch = name ?? ((await rebasedBranch({ folder: root, environment })) || commit)
   return { branch, commit, branches }
 }
 

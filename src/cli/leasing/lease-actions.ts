@@ -24,6 +24,7 @@ import { wholeNumber, wholeSeconds, withConnection, withJson } from '../support/
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
 import { describeWorkTrees } from './work-trees.ts'
 import { leasesWithBoxes } from './remaining-boxes.ts'
+import { checkFallback } from './fallback.ts'
 import { idleSeconds, leaseRequest, withLeaseOptions } from './request.ts'
 
 /** `warmup`: prints the lease, and the token that can renew and release it. */

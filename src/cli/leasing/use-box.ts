@@ -2,6 +2,7 @@
 import type { Connection } from '../../box/connection.ts'
 import type { BoxContext } from '../../box/context.ts'
 import { hasCode } from '../../box/errors.ts'
+import { hasEnded } from '../../client/leases.ts'
 import { attachLease, type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import type { Holder } from '../../leasing/holder.ts'
 import { hasStopped, readIfStopped } from '../../leasing/stopped.ts'
@@ -10,7 +11,7 @@ import type { BoxUse } from '../../leasing/use.ts'
 import { copyAdvice } from '../../model/lease/stopped.ts'
 import type { LeaseView, Access } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
-import { CliError, exitCodes } from '../support/errors.ts'
+import { CliError, exitCodes, usageError } from '../support/errors.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
 import { holderOf } from './box-context.ts'
 
@@ -103,8 +104,10 @@ export const useBox = async (
   }
 }
 
-/** Released programs act on another repository's lease, so that is only a warning. */
-export const warnIfClaimed = ({ keeper, reporter }: Holder, { id }: LeaseView): void => {
-  const claim = keeper.foreignClaim(id)
-  if (claim) reporter.warn(`lease ${id} is claimed by another repository, ${claim.repoRoot}, which may still be using it`)
+/** For a command that changes a box. Another repository's claim is refused, or moved by `--reclaim`. */
+export const requireClaim = async ({ holder, lease }: LeaseHandle, flags: Flags): Promise<void> => {
+  const claim = holder.keeper.foreignClaim(lease.id)
+  if (!claim || hasEnded(lease)) return
+  if (!flags['reclaim']) throw usageError(`lease ${lease.id} is claimed from ${claim.repoRoot}. Use it from there, or add --reclaim`)
+  await (holder.direct?.touch(lease.id, { intent: 'reclaim' }) ?? holder.keeper.use(lease, 'reclaim'))
 }

@@ -133,11 +133,13 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   const [wanted, given] = [layered(content.defaults, job), givenIn(flags)]
   const syncs = Boolean(given.sync ?? (wanted.sync || wanted.syncBack || given.syncBack || wanted.watch || given.watch))
   const onlySyncsBack = given.syncBack && name === undefined && words.length === 0
+  // The slug gives such a job a box of its own, which `logs --stop` must be able to release.
+  const isNamedJob = flags['detach'] && flags['slug'] !== undefined && !flags['replace'] && !wanted.watch
   const applied = without(remaining(wanted, given), [
     ...unusedKeys(flags, command, syncs),
     ...overriddenKeys(cli, flags, job),
     // A CI job's checkout is not used again, so its box would only wait to expire.
-    ...(isCi(cli.io.environment) ? ['reuse'] : []),
+    ...(isCi(cli.io.environment) || isNamedJob ? ['reuse'] : []),
     ...(onlySyncsBack ? ['download', 'env', 'install'] : []),
   ])
   const unset = forwardedBy(applied).find((one) => cli.io.environment[one] === undefined)

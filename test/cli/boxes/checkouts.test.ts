@@ -41,7 +41,7 @@ withDocker('checkouts and a Docker box', () => {
     await second.printed('two')
     await one.sh('sleep 600', ['--sync', '--reclaim', '--detach'])
     second.child.stdin.end('\n')
-    expect((await second.ended).err).toContain('another checkout or branch replaced files')
+    expect(await second.ended).toMatchObject({ status: 125, err: expect.stringContaining('another checkout or branch replaced files') })
 
     expect((await one.cli(['logs', 'shared'])).err).not.toContain('replaced')
     await reused(two, 'true')
