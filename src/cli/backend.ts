@@ -1,5 +1,6 @@
 /** `leasehold backend add|update|list|policy|remove`: a project's configuration of a provider. */
 import type { Command } from 'commander'
+import { noteDefaultChosen } from '../leasing/used-boxes.ts'
 import { backendConfig, normalised } from '../model/settings/shapes.ts'
 import type { BackendView } from '../model/wire/index.ts'
 import { descriptorOf, providerNames } from '../providers/registry.ts'
@@ -129,7 +130,7 @@ const defineUpdate = (command: Command, cli: Cli): void => {
   act(command, async (flags, name = '') => {
     if (!flags['set'] && !flags['default'] && !flags['newAccount'] && flags['setupFile'] === undefined)
       throw usageError('specify --set KEY=VALUE, --setup-file FILE, --default or --new-account')
-    const { client, settings } = await cli.session(flags)
+    const { client, settings, direct } = await cli.session(flags)
     const body = {
       config: { ...Object.fromEntries(settingsOf(flags)), ...readSetupFile(flags, cli) },
       ...(flags['default'] ? { isDefault: true } : {}),
@@ -139,6 +140,7 @@ const defineUpdate = (command: Command, cli: Cli): void => {
     const path = `/v1/backends/${segment(name)}`
     const { backend, warnings } = (await client.call<{ backend: BackendView; warnings?: string[] }>('PATCH', path, request)).body
     for (const warning of warnings ?? []) cli.warn(warning)
+    if (direct && flags['default']) noteDefaultChosen(settings.data.value)
     const account = flags['newAccount'] ? ` Its account is ${backend.scope}.` : ''
     cli.show(flags, { ...backend, warnings }, () => `Updated backend ${backend.name}.${account}\n`)
   })

@@ -33,3 +33,10 @@ export const hasUsedRealBox = (data: string, folder: string): boolean => {
   const { claims } = openClaims(data).list()
   return claims.some(({ provider, repoRoot }) => isRealBox(provider) && commonGitFolder(repoRoot) === gitFolder)
 }
+
+const choiceOf = (data: string): string => join(data, 'direct', 'default-chosen')
+
+/** The backend `local` starts as the default, so its record cannot show that the user has chosen it. */
+export const noteDefaultChosen = (data: string): void => writeFileSync(choiceOf(data), '')
+
+export const isDefaultChosen = (data: string): boolean => existsSync(choiceOf(data))

@@ -18,13 +18,15 @@ withDocker('a run', () => {
   it('falls back to this computer only in a repository that has had no real box', slow, async () => {
     const { ok, cli, home, sql, root } = await openWorkTree('direct')
     await ok('run --no-reuse -- true')
-    sql('update backends set is_default = 0')
+    sql("update backends set is_default = name = 'local'")
     home('git worktree add -q ../second; rm ../second/.leasehold.yml')
     expect(await cli('run -- rm code', 'second')).toMatchObject({ status: 2, err: expect.stringContaining('--provider process') })
     sh(root, 'echo "provider: process" > second/.leasehold.yml')
     expect(await cli('run -- rm code', 'second')).toMatchObject({ status: 2, err: expect.stringContaining('chooses a process backend') })
     for (const flags of ['--trust', '--no-defaults --provider process']) await ok(`run ${flags} -- test -e code`, 'second')
     expect((await ok('run -- true', 'b')).err.split('\n')[0]).toContain(`runs on this computer, in ${root}/b`)
+    await ok('backend update local --default')
+    await ok('run --no-defaults -- true', 'second')
   })
 
   it("uses the rebased branch's box, gives ssh the file's env, and gives a named job its own box", slow, async () => {

@@ -7,7 +7,7 @@ import { openClaims } from '../../store/claims.ts'
 import { getLease } from '../../box/lease/get.ts'
 import { fallbackProvider } from '../../leasing/mode.ts'
 import { askApproval, installApproval, isApproved, recordApproval } from '../../leasing/settings/approvals.ts'
-import { hasUsedRealBox } from '../../leasing/used-boxes.ts'
+import { readFallback } from '../leasing/fallback.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Session } from '../../leasing/session.ts'
 
@@ -17,7 +17,7 @@ import type { Session } from '../../leasing/session.ts'
  */
 export type Approve = (session: Session, provider?: string) => Promise<void>
 
-const expectedProvider = async (cli: Cli, session: Session, flags: Flags): Promise<string | undefined> => {
+const expectedProvider = async (session: Session, flags: Flags): Promise<string | undefined> => {
   const { client, settings } = session
   if (typeof flags['id'] === 'string') return (await getLease(client, flags['id'], openClaims(settings.data.value))).provider
   if (typeof flags['provider'] === 'string') return flags['provider']
@@ -27,16 +27,16 @@ const expectedProvider = async (cli: Cli, session: Session, flags: Flags): Promi
   const name = flags['backend'] ?? fleets.find((one) => one.name === flags['fleet'])?.backend
   const matches = backends.filter((one) => (name === undefined ? one.isDefault : one.name === name))
   const backend = matches.find(({ project }) => project === 'default') ?? matches[0]
-  if (backend || name !== undefined) return backend?.provider
-  return hasUsedRealBox(settings.data.value, cli.io.folder) ? undefined : fallbackProvider(session)
+  return backend?.provider ?? (name === undefined ? fallbackProvider(session) : undefined)
 }
 
 export const approverOf = (cli: Cli, flags: Flags, file: string, applied: Applied): Approve => {
   // The create reports a failure better.
-  const predict = (session: Session, by: Flags): Promise<string | void> => expectedProvider(cli, session, by).catch(() => {})
+  const predict = (session: Session, by: Flags): Promise<string | void> => expectedProvider(session, by).catch(() => {})
   const runsIn = async (session: Session, provider: string | undefined): Promise<RunsIn> => {
     if (provider !== 'process') return 'box'
-    return namesPlace(applied) && (await predict(session, {})) !== 'process' ? 'moved-here' : 'local'
+    if (!namesPlace(applied)) return 'local'
+    return (await predict(session, {})) !== 'process' || (await readFallback(cli, session)) === 'barred' ? 'moved-here' : 'local'
   }
   return async (session, known) => {
     if (flags['trust'] || (!namesPlace(applied) && toApprove(applied, 'local').actions.length === 0)) return
