@@ -6,7 +6,6 @@ import { readHidden } from '../leasing/hidden.ts'
 import { proofMs, type ReleaseOutcome } from '../leasing/release.ts'
 import { unsavedWarning } from '../leasing/unreturned.ts'
 import { abandonedByForkText, isAbandonedByFork } from '../model/installation/stop.ts'
-import { thisTree } from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
@@ -38,10 +37,10 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--no-wait', 'do not wait for the deletion to be verified')
     .option('--wait-timeout <duration>', 'how long to wait (default 30s, or 10m on a cloud)', positiveDuration)
   withJson(withConnection(command))
-  examples(command, 'stop brave-otter', 'stop lh_0123456789ab --wait-timeout 5m', 'stop brave-otter --retain', 'stop --mine')
+  examples(command, 'stop brave-otter', 'stop .', 'stop lh_0123456789ab --wait-timeout 5m', 'stop brave-otter --retain', 'stop --mine')
   command.addHelpText(
     'after',
-    '\nExit codes:\n  1  the removal was closed, or the lease belongs to another installation\n  2  another repository has claimed the lease or, with --reuse, its box is in use or has an unfinished --sync-back or download\n  4  lease not found\n  5  the deletion was not verified in time\n  7  the deletion failed or is blocked',
+    '\nExit codes:\n  1  the removal was closed, or the lease belongs to another installation\n  2  another repository has claimed the lease or, with --reuse or ".", its box is in use or has results to fetch;\n     with ".", also if it is kept or has a running or unread job\n  4  lease not found\n  5  the deletion was not verified in time\n  7  the deletion failed or is blocked',
   )
   act(command, (flags, ...named) => stopLeases(cli, flags, named, stop))
 }
@@ -56,7 +55,6 @@ interface StopFlags extends Flags {
 }
 
 const stop = async (cli: Cli, flags: StopFlags, identifier: string): Promise<void> => {
-  if (identifier === thisTree) throw new CliError('"." is a reuse name, so it needs --reuse before it', exitCodes.notFound)
   const handle = await attachToStop(holderOf(cli, await cli.session(flags), flags), identifier)
   if (handle === null) return
   // With --mine, the warning came before the question.

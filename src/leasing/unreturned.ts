@@ -54,7 +54,7 @@ export const unreturnedTexts = (holder: Holder, lease: LeaseView, edits: readonl
 const uncheckedText = (subject: string, error: unknown): string => `could not check ${subject} for unsaved results: ${messageOf(error)}`
 
 /** @returns whether the box has edits that can still be fetched */
-export const warnOfEdits = async (holder: Holder, id: string): Promise<boolean> => {
+const warnOfEdits = async (holder: Holder, id: string): Promise<boolean> => {
   const edits = await unreturnedEdits(holder, { id })
   if (edits.length === 0) return false
   const branchAdvice = edits.some(needsFetch) ? '. If you have changed branch, switch back first' : ''

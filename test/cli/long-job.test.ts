@@ -125,17 +125,19 @@ withDocker('a job in a Docker box', () => {
     expect(await boxes()).toEqual({})
   })
 
-  it('is spared by stop --reuse . on another branch while a process of its session runs', slow, async () => {
-    const { ok, home, boxes } = await openWorkTree('direct')
-    await ok('run --detach --slug job -- sleep 600 > /dev/null 2>&1 &')
-    expect((await ok('logs job --follow')).err).toContain('a process that it started is still running')
-    home('git checkout -qb other')
-    await ok('run -- true')
-    expect((await ok('stop --reuse .')).err).toContain('skipped job')
-    expect(await boxes()).toEqual({ job: 'running' })
-    await ok('kill job')
-    await ok('stop --reuse .')
-    expect(await boxes()).toEqual({})
+  it('blocks "stop ." while a process of its session runs, unlike a server or --retain', slow, async () => {
+    const { ok, cli, home, boxes, begin } = await openWorkTree('direct')
+    await ok('run --detach -- sleep 600 > /dev/null 2>&1 &')
+    expect((await ok('logs . --follow')).err).toContain('a process that it started is still running')
+    expect(await cli('stop .')).toMatchObject({ status: 2, err: expect.stringContaining('job that is running or unread') })
+    const attached = await begin('--no-sync')
+    expect(await cli('stop . --retain')).toMatchObject({ status: 2, err: expect.stringContaining('is in use') })
+    await attached.end()
+    await ok('stop . --retain')
+    home(`git checkout -qb other; echo 'jobs: {dev: {run: sleep 600, watch: true}}' >> .leasehold.yml`)
+    await ok('run --detach --job dev')
+    await ok('stop .')
+    expect(Object.keys(await boxes())).toHaveLength(1)
   })
 
   it.each(['download', 'fetch'])('is collected by a %s after its box has stopped', slow, async (how) => {

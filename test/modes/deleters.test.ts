@@ -81,6 +81,12 @@ const stopByName = (variables) => async (computer) => {
   for (const { reuse, state } of await computer.json('list'))
     if (state === 'active') await twice(`stop --reuse ${reuse}`, variables)(computer)
 }
+const onEachBranch = (work) => async (computer) => {
+  for (const branch of all) {
+    writeFileSync(`${computer.root}/a/.git/HEAD`, `ref: refs/heads/${branch}\n`)
+    await work(computer)
+  }
+}
 const askForBox = async ({ ok, json }) => ok(`stop ${(await json('warmup --slug asks')).id}`)
 const answering = (answer) => twice('cleanup', {}, async () => answer)
 
@@ -112,7 +118,12 @@ const callers = {
       [0, stopByName({ CI: 'true' }), [...blocked, ...inUse]],
     ],
   },
-  "`stop --reuse .`, for the work tree's other boxes": { steps: [[0, twice('stop --reuse .'), [...lasting, ...unsaved, 'unread']]] },
+  '`stop .`': {
+    steps: [
+      [0, twice('stop .'), all],
+      [0, onEachBranch(twice('stop .')), [...lasting, 'undownloaded', 'unread']],
+    ],
+  },
   '`logs --stop`': { needsShell: true, steps: [[0, eachBox(({ cli }, id) => cli(`logs ${id} --follow --stop`)), all]] },
   '`release()`': { needsShell: true, steps: [[0, fromLibrary('release'), blocked]] },
   'The end of `run`, disposal and rollback': {

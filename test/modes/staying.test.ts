@@ -164,15 +164,14 @@ withDocker("a detached command's output", () =>
       await ok('run --detach -- echo other')
     })
 
-    it('keeps the box from a stop on another branch until kill has stopped the command', async () => {
-      const { ok, cli, home, boxes } = await openWorkTree('direct')
-      await ok('run --detach --slug server -- sleep 600')
-      expect((await cli('run --detach --slug server -- true')).status).toBe(2)
-      await ok('logs server')
-      home('git checkout -qb other')
-      expect((await ok('stop --reuse .')).err).toContain('running or unread')
-      await ok('kill server')
-      await ok('stop --reuse .')
+    it('keeps the box from "stop ." until kill has stopped the command', async () => {
+      const { ok, cli, boxes } = await openWorkTree('direct')
+      await ok('run --detach -- sleep 600')
+      expect((await cli('run --detach -- true')).status).toBe(2)
+      await ok('logs .')
+      expect((await cli('stop .')).err).toContain('running or unread')
+      await ok('kill .')
+      await ok('stop .')
       expect(await boxes()).toEqual({})
     })
   }),

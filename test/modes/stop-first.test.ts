@@ -40,7 +40,8 @@ withDocker('a Docker box', () =>
       await ok(`backend update boxes --set image=${config.image}`)
       expect((await json('warmup')).id).toBe(id)
       await ok('backend update boxes --set network=internal')
-      for (const line of ['warmup', 'stop --reuse .', 'stop --reuse .']) await ok(line)
+      for (const line of ['warmup', 'stop .']) await ok(line)
+      expect((await cli('stop .')).status).toBe(2)
       expect(await boxes()).toEqual({ [slug]: 'running' })
     })
 

@@ -85,8 +85,7 @@ withOwnDocker('a random day in a work tree', () =>
       log.push(`stops the boxes from ${branch}`)
       await cli('stop --reuse .')
       await cli('stop --reuse .')
-      const isWanted = (box) => box.name === 'dev' || box.isKept || box.unsavedAt || box.isUnread
-      await check((box) => named.get(branch) === box.id || !isWanted(box))
+      await check((box) => box.name === branch && !box.isKept && !box.isUnread)
     }
 
     const detach = (script) => {

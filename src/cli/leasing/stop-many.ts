@@ -1,6 +1,7 @@
 /** `stop` with several leases or `--mine`. */
 import type { Command } from 'commander'
 import { eachBounded } from '../../lib/bounded.ts'
+import { attachLease } from '../../leasing/handle.ts'
 import { isEndless } from '../../leasing/mode.ts'
 import type { Session } from '../../leasing/session.ts'
 import { unsavedWarning } from '../../leasing/unreturned.ts'
@@ -15,7 +16,7 @@ import { confirm } from '../support/confirm.ts'
 import { asCliError, CliError, exitCodes, messageOf, usageError } from '../support/errors.ts'
 import { holderOf } from './box-context.ts'
 import { identifierOf } from './lease-actions.ts'
-import { requireResultsSaved, treeLeasesToStop } from './stop-tree.ts'
+import { otherBoxesText, requireStoppable } from './stop-tree.ts'
 
 type StopOne = (cli: Cli, flags: Flags, identifier: string) => Promise<void>
 
@@ -24,7 +25,7 @@ const atOnce = 16
 export const withSeveralLeases = (command: Command): Command =>
   command
     .argument('[id|slug...]', 'with several leases or --mine, --json prints an array, and the first failure sets the exit code')
-    .option('--reuse <name>', 'stop your lease with this reuse name, unless its box is in use; "." stops the boxes of this work tree')
+    .option('--reuse <name>', 'stop your lease with this reuse name, unless its box is in use; "." is the box that "status ." shows')
     .option('--mine', 'stop all your live leases, after listing them and asking')
     .option('-y, --yes', 'with --mine, do not ask')
 
@@ -58,7 +59,7 @@ export const findReused = async (session: Session, reuse: string): Promise<Lease
 const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOne): Promise<void> => {
   const session = await cli.session(flags)
   const lease = await findReused(session, reuse)
-  if (!flags['retain']) await requireResultsSaved(holderOf(cli, session, flags), lease)
+  await requireStoppable(holderOf(cli, session, flags), lease, 'stop_named', flags['retain'] ? 'retain' : 'delete')
   await stopOne({ ...cli, session: () => Promise.resolve(session) }, flags, lease.id)
   // This is only a reminder, so it must not fail the stop.
   for (const other of await myLiveLeases(session.client).catch(() => []))
@@ -66,14 +67,24 @@ const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOn
       cli.warn(`${other.id} also had this name, and is kept; delete it with ${stopAdvice(other)}`)
 }
 
+const stopThisTree = async (cli: Cli, flags: Flags, stopOne: StopOne): Promise<void> => {
+  const session = await cli.session(flags)
+  const holder = holderOf(cli, session, flags)
+  const { lease } = await attachLease(holder, thisTree)
+  await requireStoppable(holder, lease, 'stop_tree', flags['retain'] ? 'retain' : 'delete')
+  await stopOne({ ...cli, session: () => Promise.resolve(session) }, { ...flags, reuse: thisTree }, lease.id)
+  // This is only a reminder, so it must not fail the stop.
+  const others = await otherBoxesText(holder, lease).catch(() => null)
+  if (others !== null) cli.say(others)
+}
+
 /** One failure does not keep the other leases from being stopped. */
-export const stopLeases = async (cli: Cli, flags: Flags, named: string[], stopOne: StopOne): Promise<void> => {
+export const stopLeases = async (cli: Cli, flags: Flags, named: string[], stopLease: StopOne): Promise<void> => {
+  const stopOne: StopOne = (own, given, name) => (name === thisTree ? stopThisTree(own, given, stopLease) : stopLease(own, given, name))
   if (typeof flags['reuse'] === 'string') {
     if (named.length > 0 || flags['id'] !== undefined || flags['mine'])
       throw usageError('--reuse names the lease: omit the others, and --mine')
-    if (flags['reuse'] !== thisTree) return stopReused(cli, flags, flags['reuse'], stopOne)
-    const holder = holderOf(cli, await cli.session(flags), flags)
-    return stopEach(cli, flags, { session: holder, identifiers: await treeLeasesToStop(cli, flags, holder) }, stopOne)
+    return flags['reuse'] === thisTree ? stopThisTree(cli, flags, stopLease) : stopReused(cli, flags, flags['reuse'], stopLease)
   }
   if (!flags['mine'] && named.length <= 1) return stopOne(cli, flags, identifierOf(named[0], flags['id']))
   if (flags['mine'] && (named.length > 0 || flags['id'] !== undefined)) throw usageError('--mine takes no lease: use one or the other')

@@ -11,8 +11,7 @@ export const stayReasons = {
   awaiting_fetch: 'has results that an ended run left to be fetched',
   unsaved_results: 'may have results that were not saved',
   detached: 'has a detached command that is running or unread',
-  other_branch: 'has a detached command that is running or unread',
-  unchecked: 'could not be checked for a detached command',
+  job: 'has a detached job that is running or unread',
   output: 'has the output of a detached command',
   results: 'has results that were not collected',
   waiting: 'is waiting after its expiry',
@@ -52,10 +51,10 @@ export interface MachineWaits {
 export interface StayFacts {
   isKept: boolean
   use: Use
-  /** `unread`: its end was not shown yet. `unchecked`: the box did not answer. */
-  detached: 'none' | 'unread' | 'read' | 'unchecked'
-  /** All branches share the box, and another than the caller's started its unread command. */
-  isUnreadOnOtherBranch: boolean
+  /** `unread`: its end was not shown yet. */
+  detached: 'none' | 'unread' | 'read'
+  /** The detached command is a declared server, which has no result to wait for. */
+  isServer: boolean
   /** When each unsaved result was last tried, in ms. Includes the results of running commands, and paths that the box did not have. */
   unsavedAt: readonly number[]
   /** One of the unsaved results is of a run that has ended, and `awaitsFetch`. */
@@ -80,15 +79,15 @@ const waitEnd = ({ since, waitMs, holdEndsAt }: Waits, { unsavedAt, detached }: 
   return holdEndsAt === undefined ? end : Math.max(end, holdEndsAt + weekMs)
 }
 
-const detachedReasons = { unread: 'detached', unchecked: 'unchecked', read: 'output' } as const
+const detachedReasons = { unread: 'detached', read: 'output' } as const
 
 /** Includes the reasons that have ended. */
-export const listStays = ({ isKept, use, detached, isUnreadOnOtherBranch, unsavedAt, isAwaitingFetch, waits }: StayFacts): Stay[] => {
+export const listStays = ({ isKept, use, detached, isServer, unsavedAt, isAwaitingFetch, waits }: StayFacts): Stay[] => {
   const stays: Stay[] = []
   if (isKept) stays.push({ reason: 'kept', until: Infinity })
   if (use !== 'none') stays.push({ reason: use === 'command' ? 'in_use' : 'open', until: Infinity })
   if (isAwaitingFetch) stays.push({ reason: 'awaiting_fetch', until: Infinity })
-  if (isUnreadOnOtherBranch) stays.push({ reason: 'other_branch', until: Infinity })
+  if (detached === 'unread' && !isServer) stays.push({ reason: 'job', until: Infinity })
   if (waits?.kind === 'machine') {
     if (hasResults({ unsavedAt, detached })) stays.push({ reason: 'results', until: waits.since + resultsWaitMs, guardAt: waits.guardAt })
     return stays
@@ -109,9 +108,9 @@ export const listStays = ({ isKept, use, detached, isUnreadOnOtherBranch, unsave
  */
 const deleters = {
   /** `stop --reuse`, for the box that has the name. Its release refuses a box that is in use, under the claim's lock. */
-  stop_named: ['awaiting_fetch', 'other_branch'],
-  /** `stop --reuse .`, for the work tree's other boxes. */
-  stop_tree: ['kept', 'in_use', 'open', 'unsaved_results', 'detached', 'unchecked'],
+  stop_named: ['awaiting_fetch'],
+  /** `stop .`, which does not say which box the user means. With `--retain` it obeys only a use. */
+  stop_tree: ['in_use', 'open', 'awaiting_fetch', 'kept', 'job'],
   /** `cleanup`, for a box that a person's answer or `--yes` covers. */
   cleanup: ['kept', 'in_use', 'open', 'unsaved_results'],
   /** `cleanup` without a terminal or `--yes`. It shortens only the wait of an ordinary stopped box. */
