@@ -140,7 +140,7 @@ const defineUpdate = (command: Command, cli: Cli): void => {
     const path = `/v1/backends/${segment(name)}`
     const { backend, warnings } = (await client.call<{ backend: BackendView; warnings?: string[] }>('PATCH', path, request)).body
     for (const warning of warnings ?? []) cli.warn(warning)
-    if (direct && flags['default']) noteDefaultChosen(settings.data.value)
+    if (direct && flags['default'] && backend.name === 'local') noteDefaultChosen(settings.data.value)
     const account = flags['newAccount'] ? ` Its account is ${backend.scope}.` : ''
     cli.show(flags, { ...backend, warnings }, () => `Updated backend ${backend.name}.${account}\n`)
   })

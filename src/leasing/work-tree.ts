@@ -151,7 +151,7 @@ export const resolveThisTree = async (holder: Holder, name: string, { orDeleted 
   if (latest) return latest.id
   const last = (await myRecentLeases(holder)).find(await branchTest(holder))
   if (last && (orDeleted || !isGone(last))) return last.id
-  const earlier = last ? `; its last lease is ${last.state}: see "leasehold explain ${last.id}"` : ''
+  const earlier = last ? `; its last lease is ${last.state}: see "leasehold explain ${last.id}"` : '; see "leasehold list"'
   throw new ApiError(404, { error: 'not_found', message: `this work tree has no active lease on this branch${earlier}` })
 }
 

@@ -42,6 +42,13 @@ withDocker('a run', () => {
     expect(Object.keys(await boxes())).toHaveLength(1)
   })
 
+  it("saves its download before a coordinator's TTL deletes the box", slow, async () => {
+    const { cli, home, boxes } = await openWorkTree('coordinator')
+    const { status, err } = await cli('run --no-reuse --ttl 40s --download model --download-to saved -- echo weights > model; sleep 600')
+    expect([status, err]).toEqual([125, expect.stringMatching(/is ended at .*longer --ttl/s)])
+    expect([home('cat saved/model'), await boxes()]).toEqual(['weights\n', {}])
+  })
+
   it.each(modes)("needs --reclaim to change another repository's box, in mode %s", slow, async (mode) => {
     const { ok, cli, root } = await openWorkTree(mode)
     const id = (await ok('run --detach -- sleep 600')).out.trim()
