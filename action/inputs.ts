@@ -72,7 +72,7 @@ export const readRunOptions = async (): Promise<string[]> => {
   const io = { folder: process.cwd(), environment: { ...childEnvironment(), ...workspaceSetting() } }
   try {
     const transfer = readTransfer({ sync, syncGit, env, download, downloadTo }, io)
-    if (transfer.sync) await checkSync(io, transfer.sync)
+    if (transfer.sync) await checkSync(io, transfer.sync, async () => input('provider') || undefined)
   } catch (error) {
     const text = messageOf(error).replace('Change to a repository, or run "git init"', 'Run actions/checkout first, with git installed')
     invalid(/^--(sync|env|download-to|download)/.exec(text)?.[1] ?? 'sync', text)

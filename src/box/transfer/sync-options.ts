@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Environment } from '../context.ts'
+import { mayBeLocal, refuseSecrets } from './secrets.ts'
 import { checkSize, readWorkTree, type WorkTree } from './work-tree.ts'
 
 export interface SyncOptions {
@@ -45,16 +46,20 @@ export const readSyncTree = async (
 
 /**
  * Checks a sync before a box exists. Its `.git` is built only to be measured.
+ * @param expectedProvider asked only if the tree has secrets. Without an answer, the sync itself refuses them
  * @returns the tree, if a sync can send it as it is. @throws BoxError invalid_input
  */
 export const checkSync = async (
   place: { folder: string; environment: Environment },
   options: SyncOptions,
+  expectedProvider?: () => Promise<string | undefined>,
 ): Promise<CheckedTree | undefined> => {
   const beganAt = Date.now()
   const gitFolder = options.git ? mkdtempSync(join(tmpdir(), 'leasehold-git-')) : null
   try {
     const tree = await readSyncTree(place, options, gitFolder, 'measure')
+    const provider = tree.secrets.length === 0 ? undefined : await expectedProvider?.()
+    if (provider !== undefined && !mayBeLocal(provider)) refuseSecrets(tree.secrets)
     return options.git || options.back ? undefined : { tree, beganAt, endedAt: Date.now() }
   } finally {
     if (gitFolder !== null) rmSync(gitFolder, { recursive: true })

@@ -14,6 +14,7 @@ import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { BoxError, hasCode } from '../errors.ts'
 import { installIfChanged } from '../install.ts'
+import { refuseSecrets } from '../transfer/secrets.ts'
 import { readSyncTree, type SyncOptions } from '../transfer/sync-options.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isProcessBox } from '../transport.ts'
@@ -120,7 +121,11 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
   try {
     signal.throwIfAborted()
     if (run?.kind === 'returning' && options.earlierEdits === 'return') await returnEarlierEdits(context, connection, { sync, signal, run })
-    const readTree = async (): Promise<WorkTree> => takeCheckedTree(sync, pairing.record) ?? (await readSyncTree(context, sync, ownFolder))
+    const readTree = async (): Promise<WorkTree> => {
+      const tree = takeCheckedTree(sync, pairing.record) ?? (await readSyncTree(context, sync, ownFolder))
+      if (!connection.shell(signal).isLocal) refuseSecrets(tree.secrets)
+      return tree
+    }
     const needsHint = options.hintsAtEnvFile && !existsSync(pairing.record)
     const syncing = connection.retrying(session.signal, (shell) => syncTree(shell, readTree, pairing, run))
     const synced = await context.reporter.during('sync', syncing)

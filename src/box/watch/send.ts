@@ -8,6 +8,7 @@ import { foldersOf, isCovered } from '../../model/repo/sync.ts'
 import { affectsWholeTree, filesOverLimit, needsOtherBox } from '../../model/repo/watch.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
+import { skippedSecretsText } from '../transfer/secrets.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import { byteSize, rereadWorkTree, type WorkTree } from '../transfer/work-tree.ts'
 import { readHead } from '../tree/head.ts'
@@ -119,15 +120,20 @@ export const openSender = (context: BoxContext, connection: Connection, options:
     for (const path of unnamed) named.add(path)
     return changed.filter((path) => !large.has(path))
   }
+  const skipSecrets = ({ secrets }: WorkTree, changed: string[]): string[] => {
+    if (secrets.length === 0 || connection.shell(signal).isLocal) return changed
+    const unnamed = secrets.filter((path) => !named.has(path))
+    if (unnamed.length > 0) pairing.warn(skippedSecretsText(unnamed))
+    for (const path of unnamed) named.add(path)
+    return changed.filter((path) => !secrets.includes(path))
+  }
   const readChanges = async (hints: readonly string[]): Promise<{ tree: WorkTree; paths: string[] }> => {
     const isWhole = hints.some(affectsWholeTree)
     const tree = await rereadWorkTree(first, isWhole ? undefined : hints)
     folders.include(foldersOf(tree.files.keys()))
     const tops = new Set(isWhole ? ['.'] : hints)
-    const paths = skipLargeFiles(
-      tree,
-      changedAtHome(tree, records.read().sent, (path) => isCovered(path, tops) && !path.startsWith('.git/')),
-    )
+    const changed = changedAtHome(tree, records.read().sent, (path) => isCovered(path, tops) && !path.startsWith('.git/'))
+    const paths = skipLargeFiles(tree, skipSecrets(tree, changed))
     return { tree, paths }
   }
   const mustWait = (tree: WorkTree, path: string): boolean =>
