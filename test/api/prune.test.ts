@@ -94,6 +94,36 @@ describe('the routes of applications', () => {
     })
   })
 
+  test('show the values of variables and arguments only to a role that may apply the plan', async () => {
+    const commit = async (value: string) => {
+      const environment = { HOOK: `https://hooks.example.test/${value}\nsecond line ${value}`, [`ONLY_${value.length}`]: value }
+      const app = { image: `app:${value.length}`, environment, entrypoint: ['db', value], command: [`-p${value}`] }
+      const services = { app: { ...app, healthcheck: { test: ['CMD', 'ping', `-p${value}`] } } }
+      scratch.repository('repo').commit({ 'web.yml': JSON.stringify({ services }) })
+      await controller.later(200_000)
+    }
+    await commit('planted')
+    await bench.call('POST', '/v1/prune/applications/edge/apply', {})
+    await controller.round()
+    await commit('planted-anew')
+    const seenBy = async (role, ...paths) => {
+      const token = await bench.token(role, null)
+      const answers = await Promise.all(paths.map((path) => bench.call('GET', `/v1/${path}`, undefined, { token })))
+      expect(answers.map((one) => one.status)).toEqual(paths.map(() => 200))
+      return JSON.stringify(answers.map((one) => one.body))
+    }
+    const diff = 'prune/applications/edge/diff'
+    const others = ['prune/status', 'prune/applications/edge', 'prune/applications/edge/history', 'events', 'findings', 'status']
+    for (const role of ['reader', 'user']) {
+      const seen = await seenBy(role, diff, ...others)
+      expect(seen).not.toContain('planted')
+      for (const line of ['Env.HOOK: *** -> ***', 'Env.ONLY_12: (absent) -> ***', 'Args: *** -> ***', 'Image: app:7 -> app:12'])
+        expect(seen).toContain(line)
+      expect((await refused('POST', '/v1/prune/plans', {}, await bench.token(role, null, `other-${role}`))).status).toBe(403)
+    }
+    for (const role of ['approver', 'operator', 'admin']) expect(await seenBy(role, diff)).toContain('-pplanted-anew')
+  })
+
   test('list by Swarm, sync, health and drift', async () => {
     await controller.round()
     const names = async (query: string): Promise<string[]> =>

@@ -72,6 +72,16 @@ it("archives the box's version of a file that both sides changed, and names a ch
   expect([said.match(/skipped large/g).length, inBox('ls; tar -xOf .leasehold-tree/*.tar')]).toEqual([1, 'a\nlock\nout\nready\nsrc\nbox\n'])
 })
 
+it('skips an untracked secret, and names it once', async () => {
+  const { said } = await watch(async ({ says }) => {
+    home('echo planted > .env; echo sample > .env.example')
+    await Promise.all([says('skipped the untracked .env,'), has('.env.example', 'sample')])
+    home('echo planted again > .env; echo last > src/b')
+    await has('src/b', 'last')
+  })
+  expect([said.match(/skipped the untracked/g).length, inBox('grep -rl planted . || :')]).toEqual([1, ''])
+})
+
 it('follows a changed .gitignore', async () => {
   const ran = await watch(async () => {
     home('mkdir out/deep; echo x > out/deep/x; echo ready > .gitignore')

@@ -3,13 +3,14 @@ import { Type } from 'typebox'
 import { LeaseholdError } from '../../model/errors.ts'
 import { wire } from '../../prune/wire.ts'
 import { answers, untilGone, type Api, type PruneDoor, type Wiring } from '../app.ts'
-import { mayApply, mayChangeControllers, mayLetPass, mayPlan, mayRead } from '../prune-access.ts'
+import { mayApply, mayChangeControllers, mayLetPass, mayPlan, mayRead, seesValues } from '../prune-access.ts'
 import { answer, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
 import * as requests from '../schemas/prune-requests.ts'
 import * as schemas from '../schemas/prune.ts'
 import { byKey, explained, letPassBody, passed } from '../schemas/prune-sweeps.ts'
 import { volumeRoutes } from './prune-volumes.ts'
 import { webhookRoute } from './prune-webhook.ts'
+import { maskDiff } from '../../model/prune/diff/mask.ts'
 
 const tags = ['applications']
 /** A plan fetches, renders and lists: more of them at once would only be slower. */
@@ -109,12 +110,17 @@ const readRoutes = (app: Api, door: Door): void => {
         tags,
         params: requests.byApplication,
         querystring: nothing,
-        response: answers({ 200: answer('The plan from the latest reconciliation.', { diff: ref(schemas.Diff) }) }),
+        response: answers({
+          200: answer('The plan from the latest reconciliation. Variables and arguments have values only for a role that may apply it.', {
+            diff: ref(schemas.Diff),
+          }),
+        }),
       },
     },
     async ({ actor, params }) => {
       mayRead(actor)
-      return { diff: wire(await door().service.diff(params.name)) }
+      const diff = await door().service.diff(params.name)
+      return { diff: wire(seesValues(actor) ? diff : maskDiff(diff)) }
     },
   )
   app.get(

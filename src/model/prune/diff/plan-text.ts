@@ -1,5 +1,6 @@
 /** Formats a plan: changes first, with one line per object and one per changed field. */
 import { encryptedLabel } from '../swarm/encrypted.ts'
+import type { Change } from './changes.ts'
 import type { PlanAction, PlanEntry, ReleasePlan } from './plan.ts'
 
 const signs: Readonly<Record<PlanAction, string>> = {
@@ -35,9 +36,9 @@ export const planText = (plan: ReleasePlan, { pruneResources = false } = {}): st
   return `${[`release ${plan.release}: ${counts.length === 0 ? 'nothing declared' : counts.join(', ')}`, ...shown, ...missing, ...unknown].join('\n')}\n`
 }
 
+export const changeLine = ({ field, from, to }: Change): string => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`
+
 const entryLines = (one: PlanEntry, pruneResources: boolean): string[] => [
   `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.restarts ? ' (restarts)' : ''}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint(one, pruneResources) : ''}`,
-  ...one.changes
-    .filter(({ field }) => field !== `Labels.${encryptedLabel}`)
-    .map(({ field, from, to }) => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`),
+  ...one.changes.filter(({ field }) => field !== `Labels.${encryptedLabel}`).map(changeLine),
 ]
