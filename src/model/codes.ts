@@ -179,9 +179,9 @@ export const eventCodes = {
   ),
   'clock.jumped': entry<{ seconds: number }>(
     'error',
-    (p) => `The wall clock jumped ${p.seconds} s ahead of the monotonic clock; expiry paused until they agree or the coordinator restarts`,
+    (p) => `The clock jumped ${p.seconds} s ahead; with PostgreSQL, expiry is paused until it is corrected or the coordinator restarts`,
   ),
-  'clock.agreed': entry<Record<never, never>>('info', () => 'The clocks agree again; expiry resumed'),
+  'clock.agreed': entry<Record<never, never>>('info', () => 'The clock was corrected, and expiry is not paused'),
   'fleet.created': entry<{ backend: string; size: number; ttlSeconds: number }>(
     'info',
     (p) => `Fleet created: a warm pool of ${p.size} boxes on ${p.backend}, each supporting a TTL of at least ${p.ttlSeconds} s`,
@@ -353,6 +353,7 @@ export const findingCodes = {
   'kept-overdue': 'A resource has been kept from deletion for over a day, or its project does not allow retention.',
   'host-idle': 'A dedicated host has been idle and releasable for three days, and nothing will release it.',
   'backstop-due': 'A machine is being kept, but its backstop could not be postponed and will destroy it.',
+  'expiry-paused': "The database's clock jumped ahead, so a coordinator ends no lease or hold, and runs no sweep.",
   'backstop-lost': 'A leased machine has lost its backstop, so only a running coordinator will end it.',
   orphan: 'A resource is no longer needed, and two independent facts verify that this installation manages it.',
   undeclared: 'Signed records show that this installation manages a release or object that git no longer declares.',

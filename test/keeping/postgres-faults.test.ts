@@ -2,6 +2,7 @@
 import { sql } from 'kysely'
 import { expect, inject, it, onTestFinished } from 'vitest'
 import { addHold, listHolds, runDoctor } from '../../src/engine/admin/index.ts'
+import { readStatus } from '../../src/engine/admin/health/status.ts'
 import { createHeartbeat } from '../../src/engine/leases/index.ts'
 import { openPostgresStore } from '../../src/store/postgres/index.ts'
 import { listStops } from '../../src/store/stops.ts'
@@ -84,6 +85,8 @@ serviceOr(
     expect([held, inUse, newer].map(({ machine }) => e.exists(machine))).toEqual([true, true, true])
     expect(await listHolds(context, root, {})).toHaveLength(2)
     expect(await clocks()).toMatchObject({ level: 'error', message: expect.stringContaining('expiry is paused') })
+    const { review } = await readStatus(context, root, { version: 'test', expiryPaused: null })
+    expect(review.items.map(({ code }) => code)).toEqual(['expiry-paused'])
 
     await setClockAhead(0)
     await work()

@@ -6,7 +6,7 @@
 import { steadyNow } from '../../lib/clock.ts'
 import { downtimeExtension } from '../../model/lease/clocks.ts'
 import { errorText } from '../../lib/redact.ts'
-import { recordJump, redateAfterCorrection, redateAfterJump } from '../../store/clock-jump.ts'
+import { jumpedReplicas, recordJump, redateAfterCorrection, redateAfterJump } from '../../store/clock-jump.ts'
 import { appendEvents } from '../../store/events.ts'
 import { jumpMs } from '../../store/expiry-time.ts'
 import { extendIdleDeadlines } from '../../store/leases.ts'
@@ -14,7 +14,7 @@ import { lastAliveMark, markAlive } from '../../store/replicas.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
 import { periodic, type Periodic } from '../pipeline/periodic.ts'
-import { event } from '../record.ts'
+import { event, reportFinding, resolveAbout } from '../record.ts'
 import { releaseDeadReplicas, register, type Self } from './replica.ts'
 
 const markEveryMs = 10_000
@@ -82,10 +82,15 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
     const isAhead = ahead > jumpMs
     const seconds = Math.round(ahead / 1000)
     const target = { type: 'replica', id: self.id, name: self.host }
+    if (isAhead && store.dialect === 'postgresql') {
+      const message = `expiry is paused on ${self.host}: ${jumpText(ahead)}. Correct that clock. If it is right, restart the coordinator`
+      await reportFinding(tx, { code: 'expiry-paused', project: null, scope: null, target, message, evidence: {} })
+    }
     if (isAhead === isJumpRecorded) return isAhead
     const about = { project: null, targets: [target] }
     await appendEvents(tx, [isAhead ? event(tx, 'clock.jumped', { seconds }, about) : event(tx, 'clock.agreed', {}, about)])
     await recordJump(tx, self.id, isAhead ? tx.now : null)
+    if (!isAhead) await resolveAbout(tx, 'replica', [self.id], 'expiry-paused')
     return isAhead
   }
 
@@ -135,6 +140,8 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
         await releaseDeadReplicas(tx, self)
         await redateAfterJump(tx)
         await redateAfterCorrection(tx)
+        // A restart ends a pause. A replica that is still paused reports it again.
+        await resolveAbout(tx, 'replica', await jumpedReplicas(tx), 'expiry-paused')
         await extendDeadlines(tx, await lastAliveMark(tx, self.id), self)
         skew = Date.now() - tx.now
         await register(tx, self, skew)

@@ -44,6 +44,7 @@ const meanings: Record<FindingCode, { verdict: string; next: readonly Step[] }> 
     next: [step('admin hosts release HOST', 'release the host'), step('hold add HOST --reason TEXT', 'or keep it')],
   },
   'backstop-due': { verdict: 'held', next: [advice('Copy any data that you need, unless the backstop is postponed in time.')] },
+  'expiry-paused': { verdict: 'held', next: [advice("Correct the database's clock. If it is right, restart the coordinator.")] },
   'backstop-lost': { verdict: 'tracked', next: [advice('Restore the backstop, or keep a coordinator running until the lease ends.')] },
   orphan: { verdict: 'orphan', next: [advice('To keep the resource, add a hold or a keep label.')] },
   undeclared: {

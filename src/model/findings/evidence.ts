@@ -122,6 +122,7 @@ interface EvidenceByCode {
   'kept-overdue': KeptEvidence
   'host-idle': { ref: string; idleSince: string }
   'backstop-due': { ref: string; destroyedAt: string }
+  'expiry-paused': Record<never, never>
   'backstop-lost': { ref: string; why: string }
   orphan: GroupEvidence
   undeclared: Unit

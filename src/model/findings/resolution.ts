@@ -24,6 +24,7 @@ export const findingResolutions: Record<FindingCode, Resolution> = {
   'kept-overdue': { by: 'check', when: keepingEnds },
   'host-idle': { by: 'check', when: 'The host is used, kept explicitly or released.' },
   'backstop-due': { by: 'check', when: 'The backstop is postponed, the deletion resumes, or the machine is gone.' },
+  'expiry-paused': { by: 'check', when: 'The clock is corrected, or the coordinator restarts.' },
   'backstop-lost': { by: 'check', when: 'A listing shows the machine with its backstop, or the machine is gone.' },
   orphan: { by: 'check', when: groupIsReclassified },
   undeclared: { by: 'check', when: 'Git declares it again, its removal starts, or a complete listing lacks it.' },

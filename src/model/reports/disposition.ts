@@ -141,6 +141,7 @@ const byCode: Record<FindingCode, Rule<Finding>> = {
   'kept-overdue': 'review',
   'host-idle': 'review',
   'backstop-due': 'review',
+  'expiry-paused': 'review',
   'backstop-lost': 'in-use',
   orphan: ofSweptFinding,
   undeclared: 'scheduled',

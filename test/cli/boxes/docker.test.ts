@@ -41,6 +41,11 @@ withEachEngine("run in a Docker box (needs Debian's busybox-static)", () => {
   behavesAsWithoutRun(() => box)
   passesVariablesAndDownloads(() => inProcess(box))
   syncs(() => inProcess(box))
+
+  it('sends an untracked .env, because the Engine is on this computer', async () => {
+    box.write({ '.env': 'A=planted' })
+    expect(await box.inProcess.sh('cat .env', ['--sync'])).toMatchObject({ status: 0, out: 'A=planted' })
+  })
   supportsDailyUse(() => box)
   worksInParallel(() => box)
   endsCommands(() => box)

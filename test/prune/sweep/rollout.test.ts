@@ -36,6 +36,17 @@ describe('a dropped release', () => {
     expect([w.names(), (await w.rollout()).state]).toEqual([[], 'worked'])
   })
 
+  it('stays while a clock jump pauses expiry', async () => {
+    const w = await replaced()
+    const pausedAt = await w.store.now()
+    w.store.pausedAt = () => pausedAt
+    await w.pass(4)
+    expect(w.replicas('shop_app')).toBe(2)
+    w.store.pausedAt = undefined
+    await w.pass(4)
+    expect(w.names()).toEqual([])
+  })
+
   it('waits a whole grace period for a successor that starts late', async () => {
     const w = await replaced([{ state: 'pending' }])
     await w.pass(2)
