@@ -5,6 +5,8 @@ import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
 import { graceMs, pruneWorld } from '../../support/prune-sweeps.ts'
 import { releaseFile, toldOf } from '../../support/prune-world.ts'
+import { advance } from '../../support/stores.ts'
+import { until } from '../../support/until.ts'
 
 const digest = (number: number) => `sha256:${String(number).repeat(64)}`
 const pruning = { prune: true, pruneResources: true }
@@ -236,34 +238,43 @@ describe('deploys that come more often than the grace period', { timeout: 120_00
 
 it('does not take an unplanned commit for a return of an old config', { timeout: 120_000 }, async () => {
   const w = await world({ app: v1 }, pruning)
-  const push = (text: string, step: string) => {
+  const commit = (text: string, more = {}) => {
     w.repo.commit({ 'conf.txt': text })
-    return w.push(
-      { app: { ...v1, configs: ['conf'], environment: { STEP: step } } },
-      { configs: { conf: { file: 'conf.txt' } }, volumes: {} },
+    w.write(
+      JSON.stringify({
+        services: { app: { ...v1, configs: ['conf'], ...more } },
+        configs: { conf: { file: 'conf.txt' } },
+        volumes: { data: {} },
+      }),
     )
+    return w.pass()
   }
-  await push('one', 'a')
-  await push('two', 'b')
-  await push('two', 'c')
-  // The removal of the first version stays open.
-  w.wire.before = (call) => call.startsWith('DELETE /configs') && Promise.reject(new Error('no leader'))
+  await commit('one')
+  await commit('two')
+  await commit('two', { command: ['run'] })
+  // The removal of the first version stays open, and the next plan waits for the nodes until a sweep has run.
+  const [reached, swept] = [Promise.withResolvers(), Promise.withResolvers()]
+  w.wire.before = (call) => {
+    if (call.startsWith('DELETE /configs')) throw new Error('no leader')
+    if (call !== 'GET /nodes') return null
+    reached.resolve()
+    return swept.promise
+  }
   await w.pass(3)
-  const [{ removal }] = await w.prune().service.explain('shop_conf')
-  expect(removal).not.toBeNull()
-  const listed = Promise.withResolvers()
-  w.wire.before = (call) =>
-    call === 'GET /nodes' ? listed.promise : call.startsWith('DELETE /configs') && Promise.reject(new Error('no leader'))
-  w.write(
-    JSON.stringify({
-      services: { app: { ...v1, configs: ['conf'], volumes: ['data:/data'] } },
-      configs: { conf: { file: 'conf.txt' } },
-      volumes: { data: {} },
-    }),
-  )
-  const passing = w.pass()
-  setImmediate(listed.resolve)
+  const removals = async () =>
+    (await w.prune().service.explain('shop_conf')).map(({ removal, why }) => [removal, why.includes('declares it again')])
+  const [[open]] = await removals()
+  const passing = commit('two', { volumes: ['data:/data'] })
+  await reached.promise
+  for (let sweep = 0; sweep < 2; sweep++) {
+    await advance(w.store, 61_000)
+    const now = await w.store.now()
+    await until(async () => {
+      await w.prune().tick()
+      return (await w.sweep()).sweptAt >= now
+    }, 'a sweep has run')
+  }
+  swept.resolve()
   await passing
-  await w.pass()
-  expect(JSON.stringify(await w.prune().service.explain('shop_conf'))).not.toContain('declares it again')
+  expect(await removals()).toEqual([[open, false]])
 })

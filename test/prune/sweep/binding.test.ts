@@ -1,9 +1,11 @@
 /** A service with one replica and a local volume stays on the node that has its data. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { noteVolumeNodes } from '../../../src/prune/sweep/volume-stage.ts'
 import { placesOn } from '../../../src/store/prune/volumes.ts'
+import { sqliteDatabase } from '../../support/databases.ts'
 import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
+import { pruneController, stopClock } from '../../support/prune-world.ts'
 import { selectedNode } from '../../support/swarm-validation.ts'
 import { backup, day, db, deployed, pinned, pruneFirst } from './database-world.ts'
 
@@ -63,6 +65,31 @@ describe('a binding', { timeout: 120_000 }, () => {
     const [{ plan }] = await w.prune().service.plan('shop')
     expect([plan.changes, (await w.apply({ approve: plan.hash })).outcome, w.bound()]).toEqual([true, 'applied', 2])
     expect((await w.shown()).planHash).toBe(plan.hash)
+  })
+
+  it('survives the loss of the database, also while the service is stopped', async () => {
+    const w = await deployed()
+    w.commit({ db: atZero })
+    await w.pass()
+    await w.prune().stop(0)
+    const database = sqliteDatabase()
+    const store = await database.open()
+    await stopClock(store)
+    const fresh = await pruneController(w.scratch, store, { swarms: { '': w.fake.engine } })
+    onTestFinished(async () => {
+      await fresh.prune.stop(0)
+      await store.close()
+      await database.drop()
+    })
+    await fresh.round()
+    const { instance } = (await fresh.prune.service.status()).swarms[0].standing.rival
+    await fresh.prune.controllers.reclaim(root, { instance, swarm: '', reason: 'the database is lost' })
+    w.commit({ db: next })
+    for (let poll = 0; poll < 2; poll++) await fresh.later(180_000)
+    expect([written([w.service('pg_db').spec]), await fresh.shown('shop')]).toMatchObject([
+      [['postgres:18', 2]],
+      { sync: 'synced', drift: 'none' },
+    ])
   })
 
   it('is a write of its own before an update, so that a rollback keeps it', async () => {
