@@ -6,6 +6,7 @@ import { errorText } from '../../lib/redact.ts'
 import { CloudError } from '../cloud/errors.ts'
 import { outboundAgent } from '../cloud/outbound.ts'
 import { lazySdk } from '../cloud/sdk.ts'
+import { isOutage, signInOutage } from '../cloud/sign-in.ts'
 import { fallbackRegion, type AwsConfig } from './config.ts'
 import { signInAdvice } from './errors.ts'
 
@@ -59,14 +60,19 @@ export const fromVariables = (prefix: string): Credentials => {
 /** A named profile or file never falls back to the default chain, which could belong to another account. */
 const fromSdk = async (source: ReturnType<typeof profileOf>, region: string): Promise<Credentials> => {
   const { ec2, ini } = await loadSdk()
+  // The SDK's SSO sources drop a request's status from their errors. Its logger still gets it.
+  let requestError: unknown
+  const ignore = (): void => {}
+  const logger = { debug: ignore, info: ignore, warn: ignore, error: (entry?: { error?: unknown }) => void (requestError = entry?.error) }
   // `clientConfig` reaches the clients that exchange credentials. A region in it would override the profile's `sso_region`.
-  const options = { ...source, ignoreCache: true, clientConfig: { requestHandler: outboundHandler() } }
+  const options = { ...source, ignoreCache: true, clientConfig: { requestHandler: outboundHandler(), logger } }
   const named = source.profile ? { credentials: ini.fromIni(options) } : {}
   try {
     return await new ec2.EC2Client({ ...options, ...options.clientConfig, ...named, region }).config.credentials()
   } catch (error) {
     const profile = source.profile ?? process.env['AWS_PROFILE']
     const cause = errorText(error).replace(/\.$/, '')
+    if (isOutage(requestError) || isOutage(error)) throw signInOutage('AWS', cause)
     const mfa = `Leasehold cannot ask for the code: run 'eval "$(aws configure export-credentials --profile ${profile ?? 'default'} --format env)"', and name no profile in the backend's settings`
     const next = cause.includes('multi-factor') ? mfa : signInAdvice
     throw new CloudError(

@@ -10,7 +10,7 @@ import { lazySdk } from '../cloud/sdk.ts'
 import type { CallContext } from '../contract.ts'
 import { subscriptionOf, type AzureConfig } from './config.ts'
 import { cachedTokens, connectionOptions, packages, type TokenSource } from './credentials.ts'
-import { armError, type ArmError } from './errors.ts'
+import { armError, challengeError, type ArmError } from './errors.ts'
 
 const loadClient = lazySdk('Azure', packages, () => import('@azure-rest/core-client'))
 
@@ -93,6 +93,8 @@ export const connect = (config: AzureConfig, source: TokenSource): Connection =>
       if (status < 300)
         return { status, body: response.body as T, operation: response.headers['azure-asyncoperation'] ?? response.headers['location'] }
       if (status === 401) tokens.forget()
+      const challenge = status === 401 ? challengeError(response.headers['www-authenticate'], config.endpoint, action) : null
+      if (challenge) throw challenge
       const error = (response.body as { error?: ArmError } | undefined)?.error
       // Without an Azure error code the answer may be a proxy's error page, which proves nothing whatever its status.
       if (typeof error?.code !== 'string') {

@@ -6,6 +6,7 @@ import { errorText } from '../../lib/redact.ts'
 import { CloudError } from '../cloud/errors.ts'
 import { directAgent, outboundAgent } from '../cloud/outbound.ts'
 import { lazySdk } from '../cloud/sdk.ts'
+import { isOutage, signInOutage } from '../cloud/sign-in.ts'
 import { subscriptionOf, type AzureConfig } from './config.ts'
 import { signInAdvice } from './errors.ts'
 
@@ -43,9 +44,28 @@ const required = (name: string): string => {
   return value
 }
 
+/** Reports each response or connection error, because the SDK's own errors keep only a text. */
+const observing = (report: (outcome: unknown) => void): Pick<ClientOptions, 'additionalPolicies'> => ({
+  additionalPolicies: [
+    {
+      position: 'perCall',
+      policy: {
+        name: 'observe',
+        sendRequest(request, next) {
+          const response = next(request)
+          response.then(report, report)
+          return response
+        },
+      },
+    },
+  ],
+})
+
 export const sdkToken: TokenSource = async (config, abortSignal) => {
   const sdk = await loadIdentity()
   const source = sourceOf(config)
+  let lastOutcome: unknown
+  const observed = observing((outcome) => (lastOutcome = outcome))
   const credential = () => {
     const subscription = subscriptionOf(config)
     // The subscription selects the tenant, whatever "az account set" has chosen since.
@@ -56,9 +76,9 @@ export const sdkToken: TokenSource = async (config, abortSignal) => {
     const isFederated =
       source === 'managed-identity' ? Boolean(tokenFilePath && id && process.env['AZURE_TENANT_ID']) : !secret && !certificatePath
     if (source === 'managed-identity' && !isFederated)
-      return new sdk.ManagedIdentityCredential({ ...(id ? { clientId: id } : {}), ...connectionOptions(local) })
+      return new sdk.ManagedIdentityCredential({ ...(id ? { clientId: id } : {}), ...connectionOptions(local), ...observed })
     // Instance discovery would contact the public cloud, whatever AZURE_AUTHORITY_HOST says.
-    const options = { disableInstanceDiscovery: true, ...connectionOptions(outboundAgent('https:')) }
+    const options = { disableInstanceDiscovery: true, ...connectionOptions(outboundAgent('https:')), ...observed }
     const [tenantId, clientId] = [required('AZURE_TENANT_ID'), required('AZURE_CLIENT_ID')]
     if (isFederated && tokenFilePath) return new sdk.WorkloadIdentityCredential({ ...options, tenantId, clientId, tokenFilePath })
     if (secret || !certificatePath) return new sdk.ClientSecretCredential(tenantId, clientId, required('AZURE_CLIENT_SECRET'), options)
@@ -69,6 +89,7 @@ export const sdkToken: TokenSource = async (config, abortSignal) => {
     return await credential().getToken(`${config.endpoint}/.default`, { abortSignal })
   } catch (error) {
     const cause = errorText(error).split('\n')[0]?.trim().replace(/\.$/, '')
+    if (isOutage(lastOutcome)) throw signInOutage('Azure', `${source}: ${cause}`)
     throw new CloudError('credentials', 'NoCredentials', `no usable Azure credentials were found (${source}: ${cause}). ${signInAdvice}`)
   }
 }

@@ -1,5 +1,6 @@
 /** Classifies the errors of Azure Resource Manager, and rewrites the common ones with a next step. */
 import { redact } from '../../lib/redact.ts'
+import { shellWord } from '../../lib/shell-variables.ts'
 import { noSpotAdvice } from '../../model/provision/spot.ts'
 import { CloudError, type Failure } from '../cloud/errors.ts'
 
@@ -55,6 +56,14 @@ const advice: Record<string, string> = {
   ResourceGroupNotFound: 'The next lease creates it, or run "az group create"',
   SubscriptionNotFound: 'Check the subscription id with "az account list"',
   MissingSubscriptionRegistration: 'Run "az provider register" for Microsoft.Compute and Microsoft.Network',
+}
+
+/** Azure answers a write without multi-factor authentication with a claims challenge, which a plain "az login" often does not meet. */
+export const challengeError = (wwwAuthenticate: string | undefined, endpoint: string, action: string): CloudError | null => {
+  const claims = /\bclaims="([\w+/=-]+)"/.exec(wwwAuthenticate ?? '')?.[1]
+  if (claims === undefined) return null
+  const login = `az login --scope ${shellWord(`${endpoint}/.default`)} --claims-challenge ${shellWord(claims)}`
+  return new CloudError('credentials', 'ClaimsChallenge', `${action} needs a stronger sign-in, such as multi-factor authentication. Run "${login}"`, action)
 }
 
 /** @param status 0 for the error of a failed operation */

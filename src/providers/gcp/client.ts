@@ -9,6 +9,7 @@ import { CloudError, hasCode } from '../cloud/errors.ts'
 import { connectionProblem, directAgent, outboundAgent, outboundFetch } from '../cloud/outbound.ts'
 import { createReadRetry, retryRejectedToken } from '../cloud/retry.ts'
 import { lazySdk } from '../cloud/sdk.ts'
+import { isOutage, signInOutage } from '../cloud/sign-in.ts'
 import type { CallContext } from '../contract.ts'
 import { regionOf, regionsOf, type GcpConfig } from './config.ts'
 import { gcpError, signInAdvice } from './errors.ts'
@@ -95,7 +96,8 @@ export const connect = (config: GcpConfig): Gcp => {
     } catch (error) {
       auth = undefined
       // A parser's message quotes the file.
-      const cause = error instanceof SyntaxError ? 'the credentials file is not JSON' : errorText(error).split('. ')[0]
+      const cause = error instanceof SyntaxError ? 'the credentials file is not JSON' : (errorText(error).split('. ')[0] ?? '')
+      if (isOutage(error)) throw signInOutage('Google', cause)
       throw new CloudError('credentials', 'NoCredentials', `no usable Google credentials were found (${cause}). ${signInAdvice}`)
     }
   }
