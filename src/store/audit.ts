@@ -1,6 +1,5 @@
 /** The audit log: intents and outcomes of destructive calls, verifications and operator actions. Append-only, and kept forever (I7). */
 import type { Selectable } from 'kysely'
-import { timeHex } from '../lib/ids.ts'
 import { identityKey, type MemberId } from '../model/removal/identity.ts'
 import { insertEach, rowsIn } from './bulk.ts'
 import type { AuditTable } from './schema/index.ts'
@@ -69,17 +68,12 @@ export interface TornOfRef {
 export interface RefRange {
   project: string | null
   refs: readonly string[]
-  /** No record of these refs is older, in ms. */
-  since: number
 }
 
-/** Scans the project's records. */
-const recordsIn = ({ db }: Session, { project, refs, since }: RefRange) =>
+const recordsIn = ({ db }: Session, { project, refs }: RefRange) =>
   db
     .selectFrom('audit')
     .where('project', project === null ? 'is' : '=', project)
-    // Ids begin with their time, so this uses the index.
-    .where('id', '>=', `au_${timeHex(since)}`)
     .where('ref', 'in', refs as never)
 
 /** Finds audit records of these refs whose removal row is missing. Leasehold never deletes such a row. */

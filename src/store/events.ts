@@ -63,12 +63,14 @@ export const readEvents = async (store: Store, filter: EventFilter): Promise<{ e
   await publish(store)
   return store.read(async (session) => {
     const { before } = filter
+    // As an expression, the project leaves SQLite the index of the codes, which may be rare in it.
+    const project = filter.codes === undefined ? sql.ref('project') : sql`project || ''`
     const found = await session.db
       .selectFrom('events')
       .selectAll()
       .where('seq', '>', filter.after)
       .$if(before !== undefined, (query) => query.where('seq', '<', before as number))
-      .$if(filter.project !== null, (query) => query.where('project', '=', filter.project))
+      .$if(filter.project !== null, (query) => query.where(project, '=', filter.project))
       .$if(filter.codes !== undefined, (query) => query.where('code', 'in', filter.codes as string[]))
       .$if(filter.target !== null, (query) =>
         query.where('id', 'in', (sub) =>

@@ -3,16 +3,20 @@ import { sql, type CompiledQuery } from 'kysely'
 import { afterEach, expect, it } from 'vitest'
 import { readStatus, runDoctor } from '../../src/engine/admin/index.ts'
 import { compactOld, defaultRetain } from '../../src/engine/background/retention.ts'
+import { explainKey } from '../../src/engine/explain/index.ts'
+import { listMachines } from '../../src/engine/explain/machines.ts'
+import { readReceipt } from '../../src/engine/receipt/index.ts'
 import { timeHex } from '../../src/lib/ids.ts'
 import { usedLocations } from '../../src/store/attempts.ts'
 import { insertEach } from '../../src/store/bulk.ts'
+import { readEvents } from '../../src/store/events.ts'
 import { countRemovals } from '../../src/store/removal-tally.ts'
 import { unfinishedRemovals } from '../../src/store/removals.ts'
 import type { Store } from '../../src/store/store.ts'
-import { root } from '../support/engine.ts'
+import { leaseOn, root } from '../support/engine.ts'
 import { statementsOf } from '../support/statements.ts'
 import { eachStore } from '../support/stores.ts'
-import { engines, sweepRounds, t0 } from '../support/sweep-rounds.ts'
+import { engines, long, sweepRounds, t0 } from '../support/sweep-rounds.ts'
 
 const old = 5_000
 const longAgo = t0 - 365 * 86_400_000
@@ -20,9 +24,14 @@ const longAgo = t0 - 365 * 86_400_000
 /** Adds year-old copies of the one existing box. Every second one was found by a sweep, and every tenth belongs to another project. */
 const addPast = (store: Store): Promise<void> =>
   store.write(async (tx) => {
-    const copies = async (table: 'ledger' | 'attempts' | 'removals', own: (n: number) => object): Promise<void> => {
+    const copies = async (table: 'ledger' | 'attempts' | 'removals' | 'audit' | 'events' | 'replicas', own: (n: number) => object): Promise<void> => {
       const first = await tx.db.selectFrom(table).selectAll().executeTakeFirstOrThrow()
-      const copy = (n: number) => ({ ...first, ref: `old${n}`, project: n % 10 === 0 ? 'other' : 'default', ...own(n) })
+      const copy = (n: number) => ({
+        ...first,
+        ...('ref' in first ? { ref: `old${n}` } : {}),
+        ...('project' in first ? { project: n % 10 === 0 ? 'other' : 'default' } : {}),
+        ...own(n),
+      })
       await insertEach(
         tx,
         table,
@@ -34,6 +43,7 @@ const addPast = (store: Store): Promise<void> =>
       id: `at_${n}`,
       instance_id: `in_${n}`,
       token: `token-${n}`,
+      native_id: `native-${n}`,
       ...(n === 7 || n === 10 ? { location: `far-${n}` } : {}),
     }))
     await copies('removals', (n) => ({
@@ -45,18 +55,31 @@ const addPast = (store: Store): Promise<void> =>
       ...(n % 2 === 0 ? { cause: 'orphan.owner-ended' } : {}),
       ...(n === 3 ? { state: 'closed' } : {}),
     }))
+    await copies('audit', (n) => ({ id: `au_${timeHex(t0 + n)}`, kind: 'operator', removal_id: `rm_${timeHex(longAgo + n)}`, seq: -n - 1 }))
+    await copies('events', (n) => ({ id: `ev_${timeHex(t0 + n)}`, code: 'lease.created', seq: 1_000 + n }))
+    await copies('replicas', (n) => ({ id: `command-${n}`, stopped_at: t0 }))
     if (tx.dialect === 'postgresql') await sql`analyze`.execute(tx.db)
   })
 
 /** PostgreSQL reports how many rows it scanned. SQLite reports only its plan: a scan of a table, an index or a whole account. */
-const readsThePast = async (store: Store, query: CompiledQuery): Promise<boolean> => {
+const readsThePast = async (store: Store, query: CompiledQuery, also?: RegExp): Promise<boolean> => {
   const explain = store.dialect === 'sqlite' ? 'explain query plan' : 'explain (analyze, costs off)'
   const { rows } = await store.write(({ db }) => db.executeQuery<Record<string, string>>({ ...query, sql: `${explain} ${query.sql}` }))
   const plan = rows.map((row) => row['detail'] ?? row['QUERY PLAN']).join('\n')
   if (store.dialect === 'postgresql') return /(?:rows=|loops=|Filter: )\d{4}/.test(plan)
-  return /SCAN (?:ledger|attempts|removals|audit|events)\b(?!.*_(?:open|gave_up|closed|due|due_project|unsealed)$)|_opened \(scope=\?\)|rowid>/m.test(
+  if (also?.test(plan)) return true
+  return /SCAN (?:ledger|attempts|removals|audit|events|replicas)\b(?!.*_(?:open|gave_up|closed|due|due_project|unsealed|running)$)|audit_project|_opened \(scope=\?\)|rowid>/m.test(
     plan,
   )
+}
+
+const slowQueries = async (store: Store, work: () => Promise<unknown>, also?: RegExp): Promise<string[]> => {
+  const queries = new Map<string, CompiledQuery>()
+  await statementsOf(store, work, (query) => queries.set(query.sql, query))
+  const slow: string[] = []
+  for (const query of queries.values())
+    if (/^\s*(select|with)/.test(query.sql) && (await readsThePast(store, query, also))) slow.push(query.sql)
+  return slow
 }
 
 eachStore('a database with a long history', (open) => {
@@ -64,17 +87,16 @@ eachStore('a database with a long history', (open) => {
   afterEach(() => world.stop())
   const aged = async () => {
     const w = world.keep(await sweepRounds(await open(), { mode: 'delete' }))
-    await w.orphan()
+    const { lease: ended } = await w.orphan()
     w.provider.boxes.clear()
     await addPast(w.store)
-    return w
+    return { ...w, ended }
   }
 
   it('is not scanned by a lease, a deleting sweep, status, doctor or the list of removals', async () => {
     const w = await aged()
     const { context } = w.engine
     await compactOld(context, defaultRetain)
-    const queries = new Map<string, CompiledQuery>()
     const daily = async (): Promise<void> => {
       await w.orphan()
       await w.round()
@@ -87,13 +109,29 @@ eachStore('a database with a long history', (open) => {
         await w.store.read((session) => unfinishedRemovals(session, actor.project))
       }
     }
-    await statementsOf(w.store, daily, (query) => queries.set(query.sql, query))
-    const slow: string[] = []
-    for (const query of queries.values())
-      if (/^\s*(select|with)/.test(query.sql) && (await readsThePast(w.store, query))) slow.push(query.sql)
-    expect(slow).toEqual([])
+    expect(await slowQueries(w.store, daily)).toEqual([])
     const all = await w.store.read(async ({ db }) => sql`select state, count(*) from removals group by state`.compile(db))
     expect(await readsThePast(w.store, all)).toBe(true)
+  })
+
+  it('is not scanned by the list of machines, explain or a receipt', async () => {
+    const w = await aged()
+    const { context } = w.engine
+    const live = await leaseOn(w.engine, long)
+    const { signal } = new AbortController()
+    const reads = async (): Promise<void> => {
+      for (const sort of ['cost', 'end'])
+        expect(await listMachines(context, root, { sort, order: 'asc', offset: 0, limit: 5 })).toHaveLength(1)
+      for (const key of [live.id, live.cloudID ?? '', w.ended.id]) await explainKey(context, root, key, signal)
+      expect(await readReceipt(context, root, w.ended.id)).toMatchObject({ whole: true })
+    }
+    expect(await slowQueries(w.store, reads)).toEqual([])
+  })
+
+  it.each([null, 'default'])('is not scanned for rare events, in project %s', async (project) => {
+    const { store } = await aged()
+    const filter = { project, after: 0, before: 1_000_000, limit: 20, target: null, codes: ['removal.gave-up', 'sweep.failed'] }
+    expect(await slowQueries(store, () => readEvents(store, filter), /events_project|events_2 \(seq[<>]/)).toEqual([])
   })
 
   it('counts every removal before and after old ones are tallied, even concurrently, and knows every location', async () => {

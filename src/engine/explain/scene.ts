@@ -1,4 +1,5 @@
 /** What decides the fate of a ref's resources now, besides their own records: blocks, problems of the account, and the backstop. */
+import { sql } from 'kysely'
 import { iso } from '../../lib/iso-time.ts'
 import { endOfBlocks, postponesBackstop, type Backstop, type Blocker, type Cause } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
@@ -92,7 +93,9 @@ const otherFailureIn = async ({ db }: Session, { project, scope, ref }: AttemptR
     .selectFrom('removals')
     .select(['name', 'error'])
     .where(isInState('open'))
-    .where((where) => where.and({ project, scope }))
+    // As an expression, the scope cannot lead SQLite to the index of every removal in the account.
+    .where(sql`scope || ''`, '=', scope)
+    .where('project', '=', project)
     .where('ref', '<>', ref)
     .where('retry_at', 'is not', null)
     .where('failures', '>', 0)

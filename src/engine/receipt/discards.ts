@@ -2,16 +2,12 @@
 import { iso } from '../../lib/iso-time.ts'
 import type { ReceiptDiscardView, ReceiptRecordView } from '../../model/wire/audit.ts'
 import { bodyOf, operatorRecordsOfRefs, type RefRange } from '../../store/audit.ts'
-import { rowsIn } from '../../store/bulk.ts'
 import type { Session } from '../../store/store.ts'
 import { textIn } from './record-fields.ts'
 import { chainedRecords } from './verify-chain.ts'
 
 export const readDiscards = async (session: Session, range: RefRange): Promise<ReceiptDiscardView[]> => {
-  // A discard stays on its attempt, so most receipts need no scan of the audit log.
-  const attempts = await rowsIn(session, 'attempts', 'ref', [...range.refs])
-  const refs = attempts.filter(({ discard }) => discard !== null).map(({ ref }) => ref)
-  const actions = await operatorRecordsOfRefs(session, { ...range, refs })
+  const actions = await operatorRecordsOfRefs(session, range)
   const discards = actions.filter((record) => bodyOf(record)['action'] === 'discard')
   const chained = await chainedRecords(session, discards)
   return discards.map((record) => ({

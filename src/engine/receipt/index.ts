@@ -127,8 +127,7 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
       )
     const removals = await receiptsOf(session, asked)
     await addCreatorNames(session, removals)
-    const issued = (await rowsIn(session, 'ledger', 'ref', [...asked.refs])).map((row) => row.issued_at)
-    const range = { project: asked.project, refs: asked.refs, since: issued.length === 0 ? 0 : Math.min(...issued) }
+    const range = { project: asked.project, refs: asked.refs }
     const torn = await tornOfRefs(session, range)
     const discards = await readDiscards(session, range)
     return {

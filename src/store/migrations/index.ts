@@ -46,6 +46,7 @@ import { volumeWriters } from './0044-volume-writers.ts'
 import { ttlWarning } from './0045-ttl-warning.ts'
 import { backendHealth } from './0046-backend-health.ts'
 import { minimumVersion } from './0047-minimum-version.ts'
+import { dailyReads } from './0048-daily-reads.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -96,4 +97,5 @@ export const migrations: readonly Migration[] = [
   ttlWarning,
   backendHealth,
   minimumVersion,
+  dailyReads,
 ]
