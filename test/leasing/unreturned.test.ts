@@ -23,7 +23,7 @@ it.each([
 
 it('warns of a short TTL only after a watch could have renewed it', () => {
   const [warn, lease] = [vi.fn<() => void>(), { id: 'lh_0123456789ab', ttlSeconds: 40 }]
-  warnBeforeTtl({ lease, holder: { reporter: { warn } }, endsAt: () => 40_000, endsByItself: () => true }, 20)
+  warnBeforeTtl({ lease, holder: { reporter: { warn } }, endsAt: () => 40_000, endsByItself: () => true }, { renewsBelowSeconds: 20 })
   vi.advanceTimersByTime(29_000)
   expect(warn).not.toHaveBeenCalled()
   vi.advanceTimersByTime(1000)

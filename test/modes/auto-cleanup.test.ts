@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { startCleaning } from '../../src/leasing/direct/auto-cleanup.ts'
+import { launchOf } from '../../src/leasing/direct/unattended.ts'
 import { checkoutsIn } from '../../src/store/unsaved.ts'
 import { directWorld } from '../cli/direct-world.ts'
 import { cleaningEnds } from '../support/leftovers.ts'
@@ -58,7 +59,8 @@ it('finishes an abandoned create and an abandoned removal', slow, async () => {
 
 it('lets the command exit within two seconds, while the cleanup continues', slow, async () => {
   const { data, environment } = directWorld()
-  const finish = startCleaning({ leaseIDs: ['lh_0123456789ab'], graceMs: 1000, data, environment })
+  const launch = launchOf({ environment, home: data, cwd: data }, data, undefined)
+  const finish = startCleaning({ leaseIDs: ['lh_0123456789ab'], graceMs: 1000, launch })
   vi.useFakeTimers({ toFake: ['setTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
   const line = finish()

@@ -97,7 +97,8 @@ export interface ControllerOptions extends Partial<Omit<LoopOptions, 'store' | '
 let replicas = 0
 
 export const pruneController = async (scratch: Scratch, plain: Store, options: ControllerOptions): Promise<Controller> => {
-  const store = withEventLog(plain, 30 * 86_400_000, silentLog)
+  const pausedAt = (now: number) => plain.pausedAt?.(now) ?? null
+  const store = Object.assign(withEventLog(plain, 30 * 86_400_000, silentLog), { pausedAt })
   await installationOf(store)
   const { swarms, clock = { ms: 1_000_000 }, create = createPrune, ...rest } = options
   replicas++
