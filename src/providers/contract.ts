@@ -64,6 +64,13 @@ export interface ListPrice {
   currency: string
 }
 
+export interface DoctorContext extends CallContext {
+  scope?: string
+  isDirect?: boolean
+  /** The setting `sweeps.policyLabels`. */
+  policyLabels?: readonly string[] | undefined
+}
+
 /** Its own timing is the default of its backends. */
 export interface Provider extends Timing {
   readonly name: string
@@ -133,7 +140,7 @@ export interface Provider extends Timing {
    */
   scope(config: Config, context: CallContext & { isNewBackend?: true; isFresh?: true }): Promise<ScopeOutcome>
   /** Checks the configuration and permissions without side effects. `scope` is that of an existing backend. */
-  doctor(config: Config, context: CallContext & { scope?: string; isDirect?: boolean }): Promise<DoctorCheck[]>
+  doctor(config: Config, context: DoctorContext): Promise<DoctorCheck[]>
   /** The least permissions that this backend needs, in the service's own format: `report` for listing only, and `full`. No request is made. */
   policy?(config: Config): AccessPolicy[]
 

@@ -1,6 +1,9 @@
 /** Whatever survives is in use, scheduled, kept explicitly or in the review queue, and each item's advice ends it. */
 import { describe, expect, it } from 'vitest'
-import { createFleet } from '../../src/engine/admin/index.ts'
+import { readReviewGroups } from '../../src/engine/admin/health/review-groups.ts'
+import { addBackend, createFleet, listBackends } from '../../src/engine/admin/index.ts'
+import { reportFinding } from '../../src/engine/record.ts'
+import { releaseLease } from '../../src/engine/leases/index.ts'
 import { readSweepSettings } from '../../src/cli/settings/sweep-config.ts'
 import { withAws } from '../support/aws/suite.ts'
 import { drain } from '../support/drain.ts'
@@ -163,8 +166,31 @@ describe('the machines of a lost database', () => {
     const labels = { leasehold: 'true', created_by: 'leasehold', created_at: now, ttl_secs: '60', expires_at: now, ...tags }
     e.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'lost', tags: labels }])
     await e.sweep()
-    return cliOn(e)
+    return { ...(await cliOn(e)), e }
   }
+
+  it('stay counted after a failed listing, until a complete one lacks them', async () => {
+    const { e, status } = await lost({ keep: 'true' })
+    const undo = wrapProvider(e, (real) => ({
+      async *list(...request) {
+        for await (const item of real.list(...request)) if (item.kind === 'never') yield item
+        throw new Error('unavailable')
+      },
+    }))
+    expect([(await e.sweep()).outcome, (await status()).untracked]).toEqual(['failed', 1])
+    undo()
+    e.cloud.end(e.leftovers()[0])
+    await e.sweep()
+    expect((await status()).untracked).toBe(0)
+  })
+
+  it.each([
+    ['direct', 'it is a direct box, which "leasehold list --direct" shows'],
+    ['brokered', 'it has no ref tag'],
+  ])('with the label of %s mode are described as: %s', async (mode, text) => {
+    const { run } = await lost({ leasehold_door: mode })
+    expect((await run('sweep --dry-run')).out).toContain(text)
+  })
 
   it('are named as not counted', async () => {
     const cli = await lost({ keep: 'true' })
@@ -241,4 +267,77 @@ withAws("a company's tag on AWS", () => {
     expect([first, next, changed].map(({ machine }) => left.includes(machine))).toEqual([false, false, true])
     expect(await cli.queue()).toMatchObject([{ message: expect.stringContaining('autoShutdown=never') }])
   })
+})
+
+it.each([
+  ['an attached disk that would be deleted with it', ['kept'], 'attachForeign'],
+  ['a keep label', [], 'labelMachine'],
+])('a released box with %s stays, with these findings for review: %j', async (_name, queue, action) => {
+  const e = await simulated()
+  const box = await e.box()
+  box[action]('DoNotDelete', 'true')
+  await releaseLease(e.engine.context, root, box.lease.id, { delete: true })
+  await drain(e.engine)
+  expect(e.exists(box.machine)).toBe(true)
+  expect((await (await cliOn(e)).queue()).map(({ code }) => code)).toEqual(queue)
+})
+
+it("names an orphan whose deletion the provider refuses, and fails no other project's sweep", async () => {
+  const e = await simulated()
+  const cli = await cliOn(e)
+  await cli.run('admin project create other')
+  await cli.run('backend add theirs --provider simulated --project other --set locations=["sim-a"]')
+  await orphan(e)
+  wrapProvider(e, () => ({ remove: async () => ({ kind: 'blocked', by: 'termination protection' }) }))
+  await e.sweep(3)
+  expect(await cli.queue()).toMatchObject([{ code: 'removal-needs-person', command: expect.stringContaining('leasehold explain') }])
+  expect(await explained(cli)).toContain('termination protection')
+  const own = await cli.run('sweep --dry-run')
+  expect(own).toMatchObject({ status: 7, out: expect.stringMatching(/1 deletion failed \(\S+\)/) })
+  expect(await cli.run('sweep --dry-run --project other')).toMatchObject({ status: 0 })
+})
+
+it("says that a clean sweep covers only Leasehold's own resources", async () => {
+  const e = await simulated()
+  e.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'theirs', tags: {} }])
+  const { run } = await cliOn(e)
+  expect((await run('sweep --dry-run')).out).toMatch(/: clean\n.*Only Leasehold's own resources were listed/s)
+  expect((await run('status')).out).toMatch(/^running +0 machines that Leasehold created/m)
+})
+
+it.each([
+  ['retention=*', true],
+  ['retention=30d', false],
+])('doctor warns of the policy label %s: %s', async (pair, warns) => {
+  const e = await simulated()
+  setPolicy(e, [pair])
+  expect((await (await cliOn(e)).run('doctor')).out.includes('is not a wildcard')).toBe(warns)
+})
+
+it('shows one plan once, although two backends of its account sweep', async () => {
+  const e = await simulated()
+  const { context } = e.engine
+  for (let count = 0; count < 12; count += 1) await orphan(e)
+  const [{ config }] = await listBackends(context, root)
+  await addBackend(context, root, { name: 'second', provider: 'simulated', config })
+  await e.sweep(3)
+  expect(await readReviewGroups(context, root)).toMatchObject([{ code: 'plan-waiting', findings: 1, moreSubjects: 9 }])
+  const cli = await cliOn(e)
+  const [{ command }] = await cli.queue()
+  expect(await cli.run(command.replace('leasehold ', ''))).toMatchObject({ status: 0 })
+  expect(await cli.queue()).toEqual([])
+})
+
+it.each([
+  ['another account', 'simulated:other', false],
+  ['its own account', null, true],
+])("a finding about a lease's resource id in %s has that lease's name only there", async (_name, otherScope, isNamed) => {
+  const e = await simulated()
+  const { lease, machine } = await e.box()
+  const { scope } = await e.store.read(({ db }) => db.selectFrom('attempts').select('scope').executeTakeFirstOrThrow())
+  const target = { type: 'resource', id: `simulated/sim-a/${machine}`, name: '' }
+  const finding = { code: 'contradiction', project: 'default', scope: otherScope ?? scope, target, message: 'a clone', evidence: {} }
+  await e.store.write((tx) => reportFinding(tx, finding))
+  const [{ subjects }] = await readReviewGroups(e.engine.context, root)
+  expect(subjects[0].name).toBe(isNamed ? lease.slug : machine)
 })

@@ -33,13 +33,21 @@ it.each([
   ['protected', protectedBy('of-a-later-version'), 'review'],
   ['kept', { signs: ['keep-label'] }, 'kept'],
   ['kept', { signs: ['saved'] }, 'kept'],
+  ['kept', { signs: ['foreign-cascade'] }, 'review'],
+  ['kept', { signs: ['attached-elsewhere'] }, 'review'],
+  ['kept', { signs: ['used-elsewhere', 'saved'] }, 'review'],
+  ['kept', { signs: ['used-elsewhere', 'protection'] }, 'kept'],
+  ['protected', protectedBy('removal-held', { signs: ['keep-label'] }), 'kept'],
+  ['protected', protectedBy('removal-held', { signs: ['survived'] }), 'review'],
   ['kept', { signs: ['survived'] }, 'review'],
   ['kept-overdue', { signs: [] }, 'review'],
   ['removal-stuck', {}, 'review'],
   ['missing', { untagged: ['ip-1'] }, 'review'],
   ['missing', {}, 'scheduled'],
   ['not-seen', {}, 'in-use'],
-  ['undeclared', {}, 'scheduled'],
+  ['undeclared', { mode: 'delete', stoppedBy: null }, 'scheduled'],
+  ['undeclared', { mode: 'delete', stoppedBy: 'a declared service uses it' }, 'review'],
+  ['undeclared', { mode: 'report', stoppedBy: null }, 'review'],
   ['of-a-later-version', {}, 'review'],
 ])('a %s finding with %j is %s', (code, evidence, disposition) => {
   expect(ofFinding(code, evidence)).toBe(disposition)
@@ -47,6 +55,7 @@ it.each([
 
 it.each(['report', 'off'])('an orphan needs review in mode %s', (mode) => {
   expect(ofFinding('orphan', orphan, mode)).toBe('review')
+  expect(ofFinding('protected', protectedBy('expiry', { until: day }), mode)).toBe('review')
 })
 
 it('asks for a review of no verdict that opens no finding, so that a sweep and the queue agree', () => {
@@ -55,9 +64,9 @@ it('asks for a review of no verdict that opens no finding, so that a sweep and t
   expect(dispositions).not.toContain('review')
 })
 
-it('accounts for only five codes without any evidence', () => {
+it('accounts for only four codes without any evidence', () => {
   const accounted = Object.keys(findingCodes).filter((code) => ofFinding(code) !== 'review')
-  expect(accounted).toEqual(['backstop-lost', 'undeclared', 'prune-unfinished', 'not-seen', 'missing'])
+  expect(accounted).toEqual(['backstop-lost', 'prune-unfinished', 'not-seen', 'missing'])
 })
 
 it.each([

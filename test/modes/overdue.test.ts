@@ -217,3 +217,18 @@ it('reports a protected machine at once, and leaves its claim free', async () =>
   expect((await ok('cleanup --overdue --wait-timeout 1h')).out).toContain('reason=held')
   await ok(`stop ${id} --retain`)
 })
+
+it.each([
+  ['a foreign disk that would be deleted with it', 'review'],
+  ['a keep label', 'kept'],
+])('a machine whose deletion is blocked by %s is counted as %s', async (sign, disposition) => {
+  const { cli, json, atCloud } = await onCloud()
+  const { id, cloudID } = await json('warmup')
+  atCloud((cloud) => {
+    if (sign === 'a keep label') return cloud.addTags(cloudID, { DoNotDelete: 'true' })
+    const [disk] = cloud.launch([{ kind: 'disk', location: cloud.get(cloudID).location, name: 'scratch', tags: {} }]).resources
+    return cloud.attach({ member: disk.id, target: cloudID, onEnd: 'delete' })
+  })
+  expect((await cli(`stop ${id}`)).status).toBe(7)
+  expect((await json('status')).direct.machines).toMatchObject([{ leaseID: id, disposition }])
+})

@@ -121,6 +121,7 @@ const untracked = Type.Object(
           kind: text(),
           name: text(),
           why: oneOf(['no-ref', 'unknown-ref', 'other-installation']),
+          isDirect: Type.Optional(Type.Boolean({ description: 'Its labels say that it is a box of direct mode.' })),
           installation: textOrNull({ description: 'These two come from its labels, and are not verified.' }),
           owner: textOrNull(),
           expiredAt: timeOrNull({ description: 'The later of its expiry label and its newest backstop, if that has passed.' }),

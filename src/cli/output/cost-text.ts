@@ -20,7 +20,7 @@ export const runningFields = (running: RunningTotal): [string, string][] => {
     .slice(0, mostOwners)
     .map((one) => part(`${one.ownerName ?? one.owner ?? 'no owner'}${one.project === 'default' ? '' : ` in ${one.project}`}`, one))
   return [
-    ['running', runningText(running)],
+    ['running', running.count === 0 ? '0 machines that Leasehold created' : runningText(running)],
     ['by kind', byKind.map((one) => part(machineKinds[one.kind], one)).join(', ')],
     ['by owner', printable([...owners, ...(byOwner.length > mostOwners ? ['more with --json'] : [])].join(', '))],
   ]

@@ -3,7 +3,7 @@ import { counted } from '../../lib/counted.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { triggersText } from '../../model/sweep/index.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
-import { untrackedTexts } from '../../model/sweep/untracked-text.ts'
+import { untrackedReason } from '../../model/sweep/untracked-text.ts'
 import { dispositionOf } from '../../model/reports/disposition.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { FindingView, SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
@@ -157,7 +157,7 @@ const untrackedText = (cli: Cli, { untracked }: SweepView): string => {
       { title: 'NAME', cell: (one) => one.name },
       { title: 'OWNER', cell: (one) => one.owner },
       { title: 'EXPIRED', cell: (one) => relative(one.expiredAt, cli.io.now()) },
-      { title: 'REASON', cell: (one) => untrackedTexts[one.why] },
+      { title: 'REASON', cell: untrackedReason },
     ],
     resources,
   )
@@ -214,6 +214,7 @@ export const describeSweep = (cli: Cli, sweep: SweepView, { detail, findings = [
   const rest = [planText(sweep), orphans(cli, sweep.orphans ?? [], sweep.plan?.id ?? null), untrackedText(cli, sweep)]
     .filter((part) => part !== '')
     .join('\n')
+  const limit = shown === 'clean' ? "Only Leasehold's own resources were listed, not those of other tools.\n" : ''
   const body = detail === 'full' ? details(cli, sweep) : summary(cli, sweep, findings)
-  return `${printable(place)}: ${outcome}\n${body}${rest === '' ? '' : `\n${rest}`}`
+  return `${printable(place)}: ${outcome}\n${body}${limit}${rest === '' ? '' : `\n${rest}`}`
 }

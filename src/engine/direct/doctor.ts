@@ -6,7 +6,15 @@ import type { DoctorCheck } from '../../model/wire/index.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerNamed } from '../admin/backends/backends.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
-import { checkAccount, checkFreezes, checkInstallation, checkProvider, checkRemovals, healthCheck } from '../admin/health/doctor.ts'
+import {
+  checkAccount,
+  checkFreezes,
+  checkInstallation,
+  checkPolicyLabels,
+  checkProvider,
+  checkRemovals,
+  healthCheck,
+} from '../admin/health/doctor.ts'
 import { failingBackends } from '../admin/health/failing-backends.ts'
 import { expiredBoxes, isClaimedElsewhere } from './auto-cleanup.ts'
 import { placesOf, type DirectPlace } from './backends.ts'
@@ -76,5 +84,5 @@ export const doctorDirect = async (runtime: DirectRuntime, provider: string | un
   const signIns = backends.flat().filter(({ name }) => /: (?:credentials|account|engine)$/.test(name))
   const checks = directChecks(report, { stopOf, mayWait })
   const boxes = checks.filter((check) => check.name !== 'inventory' || !signIns.some((signIn) => repeats(check, signIn)))
-  return [...backends.flat(), ...(await checkHealth(runtime, places)), ...boxes, ...records]
+  return [...backends.flat(), ...(await checkHealth(runtime, places)), ...checkPolicyLabels(context), ...boxes, ...records]
 }

@@ -8,11 +8,13 @@ import type { DirectMachineView } from '../../model/direct/machines.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
+import { readEvidence } from '../../model/findings/evidence.ts'
 import { refusalOf } from '../../model/removal/record.ts'
-import { dispositionOf, type DirectMachine } from '../../model/reports/disposition.ts'
+import { dispositionOf, isBlockedOnRequest, slowDeletionMs, type DirectMachine } from '../../model/reports/disposition.ts'
 import type { Price } from '../../model/wire/index.ts'
 import { placementOf } from '../../store/attempts.ts'
 import { savePrice } from '../../store/costs.ts'
+import { findingsAbout } from '../../store/findings.ts'
 import { leaseFacts } from '../facts.ts'
 import { isClaimedElsewhere } from './auto-cleanup.ts'
 import { dueFactsOf, isBeingDeleted } from './due.ts'
@@ -36,6 +38,14 @@ const resultsDeadline = async (runtime: DirectRuntime, record: LeaseRecord, clai
   return stay ? (stay.guardAt ?? stay.until) : null
 }
 
+/** Whether a hold, a freeze or a sign that a person set blocks its deletion. */
+const isHeldOnRequest = async (runtime: DirectRuntime, record: LeaseRecord): Promise<boolean> => {
+  if ((await deletionBlock(runtime, record)) !== null) return true
+  if (!record.removals.some((row) => refusalOf(row) === 'protected')) return false
+  const findings = await runtime.context.store.read((session) => findingsAbout(session, 'instance', record.instance.id))
+  return findings.every((row) => row.state !== 'open' || isBlockedOnRequest(readEvidence(row).signs))
+}
+
 const stateOf = ({ deletion, expiredAt, now }: DirectMachine): DirectMachineView['state'] => {
   if (deletion === null) return now < expiredAt ? 'active' : 'expired'
   return deletion.hasFailed ? 'deletion-failed' : 'deleting'
@@ -44,10 +54,12 @@ const stateOf = ({ deletion, expiredAt, now }: DirectMachine): DirectMachineView
 const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number): Promise<DirectMachineView> => {
   const { lease, instance, removals } = record
   const read = runtime.claims.read(lease.id)
-  const failed = removals.find((row) => row.state === 'gave-up' || (row.failed_at !== null && row.state !== 'verifying'))
+  const failed = removals.find(
+    (row) => row.state === 'gave-up' || (row.failed_at !== null && row.state !== 'verifying') || refusalOf(row) === 'protected',
+  )
   const isOrdered = isBeingDeleted(record)
   const orderedAt = Math.min(instance.changed_at, ...removals.map((row) => row.opened_at))
-  const isHeld = removals.some((row) => refusalOf(row) === 'protected') || (await deletionBlock(runtime, record)) !== null
+  const isHeld = await isHeldOnRequest(runtime, record)
   const isKept = !isOrdered && isKeptOnRecord(leaseFacts(lease))
   const cleanupAt = read.kind === 'claim' && isReady(read.claim) ? expiredAtOf(read.claim, lease.expires_at) : lease.expires_at
   const floorAt = read.kind === 'claim' ? floorOf(notesOf(read.claim)) : 0
@@ -57,7 +69,8 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
     endlesslyHeldSince: floorAt === endlessMs && !isKept ? Math.min(lease.expires_at, isOrdered ? orderedAt : Infinity) : null,
     // No client can resume after the TTL, so the grace period of a running command ends there.
     expiredAt: Math.min(cleanupAt, Math.max(floorAt, hardEnd(leaseFacts(lease)))),
-    isWatched: hasWatcher(runtime, lease) && resultsAt === null && cleanupAt <= now,
+    // A machine that the watcher has left for long has a sign that only the provider shows.
+    isWatched: hasWatcher(runtime, lease) && resultsAt === null && cleanupAt <= now && now - cleanupAt < slowDeletionMs,
     deletion: isOrdered ? { orderedAt, hasFailed: failed !== undefined } : null,
     now,
   }
@@ -73,7 +86,7 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
     endsAt: iso(facts.endlesslyHeldSince ?? (isOrdered ? orderedAt : facts.expiredAt)),
     cleanupAt: iso(Math.min(cleanupAt, endlessMs)),
     price: await priceOf(runtime, record),
-    error: failed?.error ?? null,
+    error: failed?.error ?? (isHeld ? null : (failed?.held_by ?? null)),
     hasResults: resultsAt !== null,
     resultsUntil: resultsAt === null || facts.isKept || floorAt === endlessMs ? null : iso(resultsAt),
     isClaimedElsewhere: isClaimedElsewhere(runtime, lease.id),

@@ -52,7 +52,7 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
     const { ownerKind } = work.provider
     const wait = await orphanWait(session, work, scope, oursInScope)
     const input = { wait, scope, ownerKind, eligible, approved, counts: countsIn(work, inventory), oursInScope, limits: work.limits }
-    const plan = await planSweep(session, input, now)
+    const plan = await planSweep(session, { ...input, project: work.backend.project }, now)
     const newlyDenied = await countNewlyDenied(session, work, inspection)
     const planned = mode === 'delete' ? plan : null
     const facts = factsOf(inspection, orphans, { eligible: eligible.length, plan: planned, newlyDenied })

@@ -54,7 +54,7 @@ import { healthOfSweep } from './health.ts'
 
 const nothingFound = {
   verdicts: {},
-  deletionsFailed: 0,
+  deletionsFailed: [],
   deletionsInProgress: 0,
   inQuarantine: 0,
   awaitingApproval: 0,
@@ -107,7 +107,7 @@ export const factsOf = (
       (last, { verdict }) => Math.max(last, verdict.kind === 'settling' ? (verdict.until ?? 0) : 0),
       0,
     ),
-    deletionsFailed: plan?.failing ?? 0,
+    deletionsFailed: plan?.failing ?? [],
     deletionsInProgress: (plan?.inProgress ?? 0) + (plan === null ? 0 : beginsNow(plan).length),
     inQuarantine: orphans - decided.eligible,
     awaitingApproval: plan?.decision.kind === 'wait' ? plan.decision.entries.length : 0,
@@ -154,7 +154,17 @@ const planOrphans = async (
   const basis = { project: work.backend.project, scope, sweepId, inventory, topology, ownerKind: work.provider.ownerKind }
   const plan = await planSweep(
     tx,
-    { scope, ownerKind: work.provider.ownerKind, eligible, approved, counts, oursInScope, limits: work.limits, wait },
+    {
+      project: basis.project,
+      scope,
+      ownerKind: work.provider.ownerKind,
+      eligible,
+      approved,
+      counts,
+      oursInScope,
+      limits: work.limits,
+      wait,
+    },
     tx.now,
   )
   for (const one of plan.granted) {

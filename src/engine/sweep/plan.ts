@@ -85,7 +85,7 @@ export const removalHistory = async (
   scope: string,
   ownerKind: string,
   now: number,
-): Promise<{ begunInLastDay: number; canaries: ReadonlyMap<string, Canary>; failing: number; inProgress: number }> => {
+): Promise<{ begunInLastDay: number; canaries: ReadonlyMap<string, Canary> }> => {
   const ofSweeps = session.db
     .selectFrom('removals')
     .where('scope', '=', scope as never)
@@ -116,17 +116,23 @@ export const removalHistory = async (
     .select(sql<number>`count(*)`.as('begun'))
     .where(begunAt, '>', now - dayMs)
     .executeTakeFirstOrThrow()
-  // Filter by account inside the count. In the `where` clause it would make the database read all of the account's removals.
-  const mine = sql`scope = ${scope} and ${wasFound}`
-  const open = await session.db
+  return { begunInLastDay: begun, canaries }
+}
+
+/** The project's open orphan removals in this scope. */
+const openOrphanRemovals = async (
+  { db }: Session,
+  { project, scope }: Pick<PlanInput, 'project' | 'scope'>,
+): Promise<Pick<Planned, 'failing' | 'inProgress'>> => {
+  // The concatenations keep the database on the index of open removals. Otherwise it reads all of the account's.
+  const rows = await db
     .selectFrom('removals')
-    .select([
-      sql<number>`count(*) filter (where ${mine} and failures > 0)`.as('failing'),
-      sql<number>`count(*) filter (where ${mine} and failures = 0)`.as('inProgress'),
-    ])
+    .select(['name', 'failures'])
     .where(isInState('open'))
-    .executeTakeFirstOrThrow()
-  return { begunInLastDay: begun, canaries, ...open }
+    .where(sql<boolean>`scope || '' = ${scope} and project || '' = ${project} and cause like 'orphan.%'`)
+    .execute()
+  const failing = rows.filter(({ failures }) => failures > 0).map(({ name }) => name)
+  return { failing, inProgress: rows.length - failing.length }
 }
 
 export const refOf = ({ recorded }: OrphanEntry): string => recorded.classified.group.ref ?? ''
@@ -149,11 +155,13 @@ export interface Planned {
   decision: PlanDecision<OrphanEntry>
   /** The approved plans, each with the entries that start now. */
   granted: Granted<OrphanEntry>[]
-  failing: number
+  /** The names of the orphans whose deletion is failing. */
+  failing: string[]
   inProgress: number
 }
 
 export interface PlanInput {
+  project: string
   scope: string
   ownerKind: string
   eligible: readonly OrphanEntry[]
@@ -166,7 +174,7 @@ export interface PlanInput {
 }
 
 export const planSweep = async (session: Session, input: PlanInput, now: number): Promise<Planned> => {
-  const { failing, inProgress, ...past } = await removalHistory(session, input.scope, input.ownerKind, now)
+  const past = await removalHistory(session, input.scope, input.ownerKind, now)
   const { oursInScope, limits } = input
   const waiting = new Set(input.wait.keys)
   const eligible = await withDropped(
@@ -174,7 +182,7 @@ export const planSweep = async (session: Session, input: PlanInput, now: number)
     input.eligible.map((entry) => ({ ...entry, awaitsApproval: waiting.has(refOf(entry)) })),
   )
   const plan = planWith(eligible, input.approved, input.counts, now, { ...past, oursInScope, hash: sha256 }, limits)
-  return { ...plan, failing, inProgress }
+  return { ...plan, ...(await openOrphanRemovals(session, input)) }
 }
 
 /** The entries that start now: those that were approved, and those within the limits. */

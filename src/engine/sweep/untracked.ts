@@ -1,6 +1,7 @@
 /** Names the resources that this database cannot claim, and opens a finding for each that looks forgotten. */
 import { isoOrNull } from '../../lib/iso-time.ts'
 import { redact } from '../../lib/redact.ts'
+import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
@@ -67,6 +68,7 @@ export const findUntracked = async (
       kind: resource.kind,
       name: redact(name),
       why: one.why,
+      isDirect: isDirect(labels ?? {}),
       installation: tags.installation && redact(tags.installation),
       owner: labels?.['owner'] === undefined ? null : redact(labels['owner']),
       expiredAt: isoOrNull(one.deadline < now ? one.deadline : null),

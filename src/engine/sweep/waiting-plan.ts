@@ -3,7 +3,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import { joinWait, keepsWaiting, type ApprovalWait } from '../../model/sweep/approval-wait.ts'
 import { readEvidenceOf } from '../../model/findings/evidence.ts'
 import type { Tx } from '../../store/store.ts'
-import { openAbout } from '../../store/findings.ts'
+import { listFindings, openAbout } from '../../store/findings.ts'
 import { reportFinding, resolveAbout, systemActor } from '../record.ts'
 import { dropOutdatedPlans, planPlace, saveWait } from './approval-wait.ts'
 import { entriesOf } from './approved.ts'
@@ -58,6 +58,10 @@ export const recordWaiting = async (
   const targets = waiting.entries.map((entry) => entry.target)
   const notified = sha256(JSON.stringify(targets))
   await saveWait(tx, place, { ...(keepsWaiting(waiting) ? joinWait(wait, waiting.entries.map(refOf), work.limits) : wait), notified })
+  // The backends of one account make the same plan, which needs one review.
+  const reports = await listFindings(tx, { project, state: 'open', codes: ['plan-waiting'], limit: 1_000 })
+  const isReported = reports.some((row) => row.target_id !== target.id && readEvidenceOf('plan-waiting', row).plan === waiting.id)
+  if (isReported) return resolveAbout(tx, 'backend', [target.id], 'plan-waiting')
   await reportFinding(tx, {
     code: 'plan-waiting',
     project,

@@ -4,7 +4,7 @@
  */
 import type { FindingCode } from '../codes.ts'
 import type { AnyEvidence, RecordedVerdict } from '../findings/evidence.ts'
-import { effects, type SignCode } from '../keeping/signs.ts'
+import type { SignCode } from '../keeping/signs.ts'
 import type { SweepMode } from '../settings/sweep.ts'
 import { keepsRestarting } from '../sweep/restarts.ts'
 import type { VerdictReason } from '../sweep/verdict-reasons.ts'
@@ -46,25 +46,29 @@ export type Survivor = ({ kind: 'group' } & Group) | ({ kind: 'finding' } & Find
 type Rule<Facts> = Disposition | ((facts: Facts) => Disposition)
 
 const nearExpiryMs = 30 * 86_400_000
-const slowDeletionMs = 3_600_000
+export const slowDeletionMs = 3_600_000
 
 /** An expiry label accounts for a resource only if it names a time within 30 days of `since`. */
 export const isNearExpiry = (until: number | null | undefined, since: number): boolean => until != null && until <= since + nearExpiryMs
 
-/** An attachment is missing here, because it shows that an orphan is in use, and not that anyone knows of its bill. */
-const explicitSigns: ReadonlySet<SignCode> = new Set(['keep-label', 'keep-annotation', 'protection'])
+/** An attachment is missing here, because it shows that a resource is in use, and not that anyone knows of its bill. */
+const explicitSigns: ReadonlySet<SignCode> = new Set(['blocked', 'retained', 'keep-label', 'keep-annotation', 'protection'])
 
 export const keepsOrphanExplicitly = (signs: readonly SignCode[] = []): boolean => signs.some((code) => explicitSigns.has(code))
 
 /** A disk that merely outlived its machine has the sign `survived`. */
 const areAllSaved = (signs: readonly SignCode[] = []): boolean => signs.length > 0 && signs.every((code) => code === 'saved')
 
+/** Whether a person asked for what blocks a removal. A hold or freeze leaves no sign on the resources. */
+export const isBlockedOnRequest = (signs: readonly SignCode[] = []): boolean =>
+  signs.length === 0 || keepsOrphanExplicitly(signs) || areAllSaved(signs)
+
 const keptIf = (isExplicit: boolean): Disposition => (isExplicit ? 'kept' : 'review')
 
 const ofOrphan = ({ mode }: Group): Disposition => (mode === 'delete' ? 'scheduled' : 'review')
 
-const ofExpiry = ({ verdict, firstSeenAt }: Group): Disposition =>
-  isNearExpiry(verdict.until, firstSeenAt) ? 'scheduled' : keptIf(keepsOrphanExplicitly(verdict.signs))
+const ofExpiry = (group: Group): Disposition =>
+  isNearExpiry(group.verdict.until, group.firstSeenAt) ? ofOrphan(group) : keptIf(keepsOrphanExplicitly(group.verdict.signs))
 
 /** `in-use` also covers the groups of other owners, and those that a later sweep classifies. */
 const byReason: Record<VerdictReason, Rule<Group>> = {
@@ -117,7 +121,8 @@ const byReason: Record<VerdictReason, Rule<Group>> = {
   'protected.member-not-listed': 'review',
   'protected.removal-unreadable': 'review',
   // In any other mode, the mode itself blocks the removal.
-  'protected.removal-held': ({ verdict, mode }) => keptIf(mode === 'delete' && verdict.guessedLabels === undefined),
+  'protected.removal-held': ({ verdict, mode }) =>
+    keptIf(mode === 'delete' && verdict.guessedLabels === undefined && isBlockedOnRequest(verdict.signs)),
   'protected.removal-closed': 'review',
   'unseen.owner-kind': 'in-use',
   'unseen.inconsistent': 'in-use',
@@ -137,14 +142,14 @@ const ofSweptFinding = ({ evidence: { verdict, unlisted, restarts }, mode, first
 const byCode: Record<FindingCode, Rule<Finding>> = {
   contradiction: 'review',
   'retained-overdue': 'review',
-  kept: ({ evidence: { signs = [] } }) => keptIf(signs.some((code) => effects[code] === 'group') || areAllSaved(signs)),
+  kept: ({ evidence: { signs = [] } }) => keptIf(signs.length > 0 && isBlockedOnRequest(signs)),
   'kept-overdue': 'review',
   'host-idle': 'review',
   'backstop-due': 'review',
   'expiry-paused': 'review',
   'backstop-lost': 'in-use',
   orphan: ofSweptFinding,
-  undeclared: 'scheduled',
+  undeclared: ({ evidence: { mode, stoppedBy } }) => (mode === 'delete' && !stoppedBy ? 'scheduled' : 'review'),
   'prune-unfinished': 'scheduled',
   'swarm-stranded': 'review',
   'bad-signature': 'review',

@@ -16,6 +16,8 @@ export interface ReviewFacts {
   awaitsAdoption?: boolean
   /** The open removal that the finding is about. `fingerprint` is set while it waits for an acknowledgement. */
   removal: { id: string; fingerprint: string | null } | null
+  /** The provider refuses the deletion, which is retried until that is lifted. */
+  isRefused?: boolean
 }
 
 export const adoptionPreview = 'leasehold admin installation adopt --reason TEXT'
@@ -32,7 +34,7 @@ const removalCommand = ({ id, fingerprint }: NonNullable<ReviewFacts['removal']>
     : `leasehold admin removals acknowledge ${id} --fingerprint ${fingerprint.slice(0, 12)} --reason TEXT`
 
 /** Where the remedy is a choice, or lies outside Leasehold, `explain` gives it. */
-export const reviewCommand = ({ id, code, project, target, reason, plan, removal, awaitsAdoption }: ReviewFacts): string => {
+export const reviewCommand = ({ id, code, project, target, reason, plan, removal, awaitsAdoption, isRefused }: ReviewFacts): string => {
   const inProject = projectFlag(project ?? 'default')
   if (code === 'elsewhere' || code === 'rewound') return 'leasehold admin installation adopt --original-is-stopped --reason TEXT'
   if (awaitsAdoption && isRewindReason(reason)) return adoptionPreview
@@ -41,6 +43,7 @@ export const reviewCommand = ({ id, code, project, target, reason, plan, removal
   if (code === 'fleet-held') return `leasehold fleet scale ${target.name} --resume${inProject}`
   if (code === 'counts-implausible') return `leasehold sweep --override ${target.name}${inProject} --reason TEXT`
   if (plan !== null) return `leasehold plans approve ${shortPlanId(plan)} --reason TEXT`
+  if (isRefused) return `leasehold explain ${id}`
   if (removal !== null && ofStoppedRemovals.has(code)) return removalCommand(removal)
   // No read shows that leftovers without tags are gone.
   if (code === 'missing' || code === 'removal-needs-person') return `leasehold findings resolve ${id} --reason TEXT`

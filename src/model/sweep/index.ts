@@ -99,7 +99,8 @@ export interface SweepFacts {
   verdicts: Readonly<Partial<Record<VerdictReason, number>>>
   /** When the last of the groups that are too young can be classified; 0 or missing if there are none. */
   settlingUntil?: number
-  deletionsFailed: number
+  /** The names of the orphans whose deletion is failing. */
+  deletionsFailed: readonly string[]
   deletionsInProgress: number
   /** In a dry run: how many deletions a sweep would start. */
   deletionsToBegin?: number
@@ -127,7 +128,9 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
   const failed: string[] = []
   if (facts.listing === 'raised' || (facts.inventory !== null && listingFailure(facts.inventory) !== null))
     failed.push('the listing failed')
-  if (facts.deletionsFailed > 0) failed.push(`${counted(facts.deletionsFailed, 'deletion')} failed`)
+  const { length: failures } = facts.deletionsFailed
+  const names = [...facts.deletionsFailed.slice(0, 3), ...(failures > 3 ? ['…'] : [])].join(', ')
+  if (failures > 0) failed.push(`${counted(failures, 'deletion')} failed (${names})`)
   if (failed.length > 0) return { outcome: 'failed', why: failed }
   const why: string[] = []
   const count = (number: number, one: string, many: string): void => void (number > 0 && why.push(counted(number, one, many)))

@@ -8,4 +8,7 @@ export const untrackedTexts: Record<UntrackedView['why'], string> = {
   'other-installation': 'another installation created it',
 }
 
+export const untrackedReason = ({ why, isDirect }: UntrackedView): string =>
+  isDirect ? 'it is a direct box, which "leasehold list --direct" shows on its own computer' : untrackedTexts[why]
+
 export const untrackedCountText = (count: number): string => `${counted(count, 'untracked resource')} that the last sweep saw`

@@ -7,7 +7,7 @@ import { isNearExpiry } from '../reports/disposition.ts'
 import type { Price, UntrackedView } from '../wire/index.ts'
 import type { ObservedResource } from './observed-resource.ts'
 import type { VerdictReason } from './verdict-reasons.ts'
-import { untrackedTexts } from './untracked-text.ts'
+import { untrackedReason } from './untracked-text.ts'
 
 export const untrackedReasons: Partial<Record<VerdictReason, UntrackedView['why']>> = {
   'foreign.unknown-ref': 'unknown-ref',
@@ -51,7 +51,7 @@ export const untrackedMessage = (one: UntrackedView, price: Price | null): strin
   const cost = price ? `It costs ${moneyText({ ...price, amount: price.perHour })} an hour` : 'Its price is unknown'
   const owner = one.owner === null ? '' : `, owner ${one.owner}`
   return (
-    `${one.kind} ${one.target} (${one.name}${owner}) expired at ${one.expiredAt} and still exists, but ${untrackedTexts[one.why]}. ${cost}. ` +
+    `${one.kind} ${one.target} (${one.name}${owner}) expired at ${one.expiredAt} and still exists, but ${untrackedReason(one)}. ${cost}. ` +
     'Another installation may still hold or retain it, so Leasehold will not delete it; ask its owner whether it is needed'
   )
 }

@@ -77,7 +77,7 @@ export const verdictReasons = {
 
   'foreign.unknown-ref': entry('info', 'This installation did not issue the ref on the resource.'),
   'foreign.malformed-ref': entry('warning', 'The ref tag on the resource is not a valid ref.', withFinding),
-  'foreign.other-installation': entry('info', 'The resource belongs to another installation.'),
+  'foreign.other-installation': entry('info', 'The resource is a direct box, or belongs to another installation.'),
   'foreign.former-installation': entry('info', 'The resource belongs to the installation that this one was forked from.'),
 
   'contradiction.unknown-ref-of-ours': entry(

@@ -28,7 +28,7 @@ import { lostOwnershipLabels } from '../labels/index.ts'
 import { shownBackstop } from './newer.ts'
 import { macExpected } from './own-identity.ts'
 import { conclude, fact, type Case, type Other, type Verdict } from './verdict-case.ts'
-import { awaitsDiscard, classifyProtection } from './verdict-protection.ts'
+import { awaitsDiscard, classifyProtection, signsOfGroup } from './verdict-protection.ts'
 import { reasonOf, type ReasonOf } from './verdict-reasons.ts'
 
 const shown = (group: Group, clock: SweepClock): Fact => {
@@ -184,7 +184,8 @@ const classifyInFlight = (one: Case): Verdict | null => {
   const guessedLabels = protection?.guessedLabels
   if (removal?.stoppedBy != null) {
     const held = conclude('protected.removal-held', [...facts, ...blockedFacts(removal, evidence.readAt)])
-    return guessedLabels ? { ...held, guessedLabels } : held
+    const signs = protection?.reason === 'protected.hold' ? [] : signsOfGroup(group, evidence, { ...policy, now: clock.now })
+    return { ...held, ...(guessedLabels && { guessedLabels }), signs: signs.map(({ code }) => code) }
   }
   if (protection && guessedLabels) return protection
   if (removal) return conclude('inFlight.removal-open', [...facts, fact('removal', evidence.readAt, `removal ${removal.id} is open`)])

@@ -125,6 +125,8 @@ export interface UntrackedView {
   kind: string
   name: string
   why: 'no-ref' | 'unknown-ref' | 'other-installation'
+  /** Its labels say that it is a box of direct mode. */
+  isDirect?: boolean
   /** These two come from its labels, and are not verified. */
   installation: string | null
   owner: string | null

@@ -6,7 +6,7 @@ import { tagWarnings, withBackendTags } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { CloudError, hasCode } from '../cloud/errors.ts'
 import { ownerTag } from '../cloud/tags.ts'
-import type { CallContext, ResourceIdentity } from '../contract.ts'
+import type { CallContext, DoctorContext, ResourceIdentity } from '../contract.ts'
 import type { Account, Action, Ec2 } from './client.ts'
 import { inRegion, type AwsConfig } from './config.ts'
 import { launchRequest, placementsOf, tagged } from './create.ts'
@@ -242,7 +242,7 @@ export const checkBackend = async (
   signIn: () => Promise<Account>,
   config: AwsConfig,
   installation: string,
-  context: CallContext,
+  context: DoctorContext,
 ): Promise<DoctorCheck[]> => {
   let account: Account
   try {
@@ -262,6 +262,6 @@ export const checkBackend = async (
     ...regions.flat(),
     ...untried(config),
     ...open,
-    ...tagWarnings(checksOf('aws'), config),
+    ...tagWarnings(checksOf('aws'), config, context.policyLabels),
   ]
 }

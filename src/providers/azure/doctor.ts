@@ -45,7 +45,12 @@ const checkExists = (arm: Arm, id: string): Promise<DoctorCheck[]> =>
   )
 
 /** @param hurried has an earlier deadline, for the slow reads */
-export const checkBackend = async (arm: Arm, hurried: Arm, identify: () => Promise<string>): Promise<DoctorCheck[]> => {
+export const checkBackend = async (
+  arm: Arm,
+  hurried: Arm,
+  identify: () => Promise<string>,
+  policyLabels?: readonly string[],
+): Promise<DoctorCheck[]> => {
   const { config } = arm
   let account: string
   try {
@@ -65,7 +70,7 @@ export const checkBackend = async (arm: Arm, hurried: Arm, identify: () => Promi
   return [
     ok('account', `signed in to ${account} through ${sourceOf(config)}`),
     ...checks.flat(),
-    ...tagWarnings(checksOf('azure'), config),
+    ...tagWarnings(checksOf('azure'), config, policyLabels),
     ...(config.backstopIdentity === null
       ? [problem('warning', 'backstop', stopped, 'set backstopIdentity, so that it deallocates itself')]
       : []),

@@ -137,7 +137,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     doctor(given, context) {
       clientOf(given).signOut()
       const arm = open(given, context)
-      return checkBackend(arm, open(given, hurried(context)), () => identify(arm))
+      return checkBackend(arm, open(given, hurried(context)), () => identify(arm), context.policyLabels)
     },
     policy: (given) => policiesOf(configOf(given)),
 

@@ -1,5 +1,6 @@
 /** The settings `tags` and `ownerTag`: what a company's policies require on every resource of a backend. */
 import { keepTagWarnings } from '../../model/labels/keep.ts'
+import { withoutPolicyLabels } from '../../model/labels/policy.ts'
 import { isReserved, isLeaseholdLabel } from '../../model/labels/index.ts'
 import { movingKeys } from '../../model/direct/labels.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
@@ -59,8 +60,10 @@ export const withBackendTags = ({ tags, ownerTag }: TagSettings, own: Readonly<T
 }
 
 /** A warning for each tag that would act as a keep label. */
-export const tagWarnings = ({ problem }: Checks, { tags }: TagSettings): DoctorCheck[] =>
-  keepTagWarnings(tags).map((message) => problem('warning', 'tags', message, 'rename the tag or change its value, unless that is intended'))
+export const tagWarnings = ({ problem }: Checks, { tags }: TagSettings, policyLabels?: readonly string[]): DoctorCheck[] =>
+  keepTagWarnings(withoutPolicyLabels(tags, policyLabels)).map((message) =>
+    problem('warning', 'tags', message, 'rename the tag or change its value, unless that is intended'),
+  )
 
 /** For `labelProblem`. @param most how many fit beside Leasehold's own tags */
 export const tooManyLabels = (labels: Readonly<Tags>, { tags }: TagSettings, most: number): string | null => {

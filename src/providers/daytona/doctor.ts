@@ -34,7 +34,7 @@ const checkListing = async (daytona: Daytona): Promise<DoctorCheck> => {
 const checkGateway = async (daytona: Daytona): Promise<DoctorCheck> =>
   ok('gateway', `the SSH gateway must present ${(await gatewayKeys(daytona)).join(' or ')}`)
 
-export const checkBackend = async (open: () => Promise<Daytona>): Promise<DoctorCheck[]> => {
+export const checkBackend = async (open: () => Promise<Daytona>, policyLabels?: readonly string[]): Promise<DoctorCheck[]> => {
   let daytona: Daytona
   try {
     daytona = await open()
@@ -48,5 +48,5 @@ export const checkBackend = async (open: () => Promise<Daytona>): Promise<Doctor
     ...daytona.config.types.filter((type) => sizeOf(type) === null).map((type) => named('type', checkSnapshot(daytona, type))),
     named('gateway', checkGateway(daytona)),
   ])
-  return [...results, ...tagWarnings(checks, daytona.config)]
+  return [...results, ...tagWarnings(checks, daytona.config, policyLabels)]
 }

@@ -39,7 +39,7 @@ export const createDaytonaProvider = (): Provider => {
       if (context.isFresh) await describeKey(send)
       return { kind: 'known', scope, description: scope.replace('daytona:', 'Daytona organization ') }
     },
-    doctor: (given, context) => checkBackend(() => open(given, context)),
+    doctor: (given, context) => checkBackend(() => open(given, context), context.policyLabels),
 
     machineChoices: (given) => choicesOf(configOf(given)),
     placements: (machine, given) => placementsOf(machine, configOf(given)),

@@ -3,7 +3,7 @@ import { errorText } from '../../lib/redact.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { tagWarnings } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
-import type { CallContext } from '../contract.ts'
+import type { CallContext, DoctorContext } from '../contract.ts'
 import type { Gcp, Request } from './client.ts'
 import { imagePath } from './create.ts'
 import { managesRule, readRule } from './network.ts'
@@ -39,8 +39,6 @@ const checkImage = async (gcp: Gcp, context: CallContext): Promise<DoctorCheck> 
   const { name } = await gcp.send<{ name: string }>({ permission: 'compute.images.get', path: imagePath(image, types[0] ?? '') }, context)
   return ok('image', `${image} is ${name}`)
 }
-
-type DoctorContext = CallContext & { isDirect?: boolean }
 
 const unguarded = problem(
   'warning',
@@ -87,5 +85,9 @@ export const checkBackend = async (open: () => Promise<Gcp>, context: DoctorCont
     preflight(gcp, context),
     checkSsh(gcp, context).catch((error: unknown) => failed('ssh', error)),
   ])
-  return [ok('project', `signed in to project ${gcp.config.project}`), ...checks.flat(), ...tagWarnings(checksOf('gcp'), gcp.config)]
+  return [
+    ok('project', `signed in to project ${gcp.config.project}`),
+    ...checks.flat(),
+    ...tagWarnings(checksOf('gcp'), gcp.config, context.policyLabels),
+  ]
 }

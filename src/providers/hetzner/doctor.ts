@@ -3,7 +3,7 @@ import type { DoctorCheck } from '../../model/wire/index.ts'
 import { tagWarnings } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { allPages } from '../cloud/pages.ts'
-import type { CallContext } from '../contract.ts'
+import type { CallContext, DoctorContext } from '../contract.ts'
 import { byName, pagesOf, type Api } from './client.ts'
 import { accountBurst } from './lookup.ts'
 import { markerName, missingMarker, type OpenProject } from './project.ts'
@@ -67,7 +67,7 @@ const checkImage = async (api: Api, context: CallContext): Promise<DoctorCheck> 
     : problem('error', 'image', `image ${image} does not exist`, 'choose one from "hcloud image list"')
 }
 
-export const checkBackend = async (open: OpenProject, context: CallContext & { scope?: string }): Promise<DoctorCheck[]> => {
+export const checkBackend = async (open: OpenProject, context: DoctorContext): Promise<DoctorCheck[]> => {
   try {
     const { api, marker, scope } = await open(context, 'fresh')
     if (context.scope !== undefined && context.scope !== scope) {
@@ -85,7 +85,7 @@ export const checkBackend = async (open: OpenProject, context: CallContext & { s
         ? problem('warning', 'rate', `only ${left}`, 'wait, or move other API clients to another project')
         : ok('rate', left),
       ...openSsh(api.config.sshCidrs),
-      ...tagWarnings(checks, api.config),
+      ...tagWarnings(checks, api.config, context.policyLabels),
     ]
   } catch (error) {
     return [failed('project', error)]

@@ -53,7 +53,11 @@ const checkAdmission = async (cluster: Cluster, config: KubernetesConfig): Promi
   }
 }
 
-export const checkBackend = async (cluster: Cluster, config: KubernetesConfig): Promise<DoctorCheck[]> => {
+export const checkBackend = async (
+  cluster: Cluster,
+  config: KubernetesConfig,
+  policyLabels?: readonly string[],
+): Promise<DoctorCheck[]> => {
   try {
     await cluster.identify()
   } catch (error) {
@@ -69,5 +73,9 @@ export const checkBackend = async (cluster: Cluster, config: KubernetesConfig): 
   }
   const results = Promise.all(Object.entries(started).map(([name, check]) => check.catch((error: unknown) => failed(name, error))))
   const through = context === null ? 'the service account of this pod' : `context ${context}`
-  return [ok('cluster', `reached ${await describeTarget(cluster)} through ${through}`), ...(await results), ...tagWarnings(checks, config)]
+  return [
+    ok('cluster', `reached ${await describeTarget(cluster)} through ${through}`),
+    ...(await results),
+    ...tagWarnings(checks, config, policyLabels),
+  ]
 }

@@ -58,7 +58,7 @@ export const createKubernetesProvider = (): Provider => {
         throw error
       }
     },
-    doctor: (given, context) => checkBackend(open(given, context), configOf(given)),
+    doctor: (given, context) => checkBackend(open(given, context), configOf(given), context.policyLabels),
     policy: (given) => policiesOf(configOf(given)),
 
     machineChoices(given) {

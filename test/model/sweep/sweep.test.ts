@@ -91,7 +91,7 @@ const quiet: SweepFacts = {
   listing: 'listed',
   inventory: inventory(),
   verdicts: { 'tracked.bound': 3, 'foreign.unknown-ref': 2 },
-  deletionsFailed: 0,
+  deletionsFailed: [],
   deletionsInProgress: 0,
   inQuarantine: 0,
   awaitingApproval: 0,
@@ -124,8 +124,12 @@ describe('the outcome of a sweep', () => {
     ['an orphan dropped because it changed', { changed: 1 }, 'unsettled'],
     ['another account', { listing: 'stranded', inventory: null, verdicts: {} }, 'unsettled'],
     ['a listing that threw', { listing: 'raised', inventory: null }, 'failed'],
-    ['a deletion that failed', { deletionsFailed: 1 }, 'failed'],
-    ['failed before unsettled', { deletionsFailed: 1, inQuarantine: 4, inventory: inventory({ 'sim-b/machine': partial }) }, 'failed'],
+    ['a deletion that failed', { deletionsFailed: ['box'] }, 'failed'],
+    [
+      'failed before unsettled',
+      { deletionsFailed: ['box'], inQuarantine: 4, inventory: inventory({ 'sim-b/machine': partial }) },
+      'failed',
+    ],
   ])('%s', (_, patch, expected) => {
     expect(outcome(patch)).toBe(expected)
     const ended = sweepOutcome({ ...quiet, ...patch })

@@ -39,6 +39,8 @@ it("omits the owner on request, and lets a lease's label override a value in the
 it('warns of a tag that acts as a keep label', () => {
   const warnings = tagWarnings(checksOf('cloud'), parse({ tags: { retention: '30d', team: 'web' } }))
   expect(warnings).toMatchObject([{ level: 'warning', message: expect.stringContaining('"retention"') }])
+  const withPolicy = (pair) => tagWarnings(checksOf('cloud'), parse({ tags: { retention: '30d' } }), [pair])
+  expect([withPolicy('retention=30d'), withPolicy('retention=7d')]).toEqual([[], warnings])
 })
 
 it.each([

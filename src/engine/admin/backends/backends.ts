@@ -8,6 +8,7 @@ import { type DrainRequest, unreadableAccountText, waitsForAccount } from '../..
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isScratchLabel } from '../../../model/keeping/scratch.ts'
 import { keepTagWarnings } from '../../../model/labels/keep.ts'
+import { withoutPolicyLabels } from '../../../model/labels/policy.ts'
 import { missingMemberPolicies } from '../../../model/removal/missing-member.ts'
 import { masked } from '../../../model/settings/shown.ts'
 import { checkSetup } from '../../../model/provision/setup.ts'
@@ -165,7 +166,10 @@ const freeName = async (context: EngineContext, actor: Actor, project: string, n
   )
 }
 
-export const tagWarningsOf = ({ tags }: Config): string[] => keepTagWarnings(isMapping(tags) ? (tags as Record<string, string>) : {})
+export const tagWarningsOf = (context: EngineContext, provider: string, { tags }: Config): string[] =>
+  keepTagWarnings(
+    withoutPolicyLabels(isMapping(tags) ? (tags as Record<string, string>) : {}, context.sweepSettings(provider).policyLabels),
+  )
 
 /** @throws LeaseholdError forbidden, bad_request, not_found, already_exists, backend_unavailable when the account can't be read */
 export const addBackend = async (
@@ -210,7 +214,7 @@ export const addBackend = async (
     return (await findBackend(tx, project, input.name)) as BackendRow
   })
   const pricing = actor === configActor ? [] : await context.store.read((session) => pricingWarnings(session, context, project, row.name))
-  warnings.push(...tagWarningsOf(config), ...pricing)
+  warnings.push(...tagWarningsOf(context, row.provider, config), ...pricing)
   return { ...backendView(row), ...(warnings.length > 0 ? { warnings } : {}) }
 }
 

@@ -126,7 +126,7 @@ export const updateBackend = async (
     await appendEvents(tx, [
       event(tx, 'backend.updated', { settings: settings.join(', ') }, { project, actor: actor.name, targets: [backendTarget(before)] }),
     ])
-    warnings.push(...(await droppedRegionWarnings(tx, provider, before, config)), ...tagWarningsOf(config))
+    warnings.push(...(await droppedRegionWarnings(tx, provider, before, config)), ...tagWarningsOf(context, provider.name, config))
     if (actor !== configActor)
       warnings.push(...(await pricingWarnings(tx, context, project, name)), ...declaredWarnings(context, 'backend', project, name))
     return { ...backendView((await findBackend(tx, project, name)) as BackendRow), ...(warnings.length > 0 ? { warnings } : {}) }

@@ -77,8 +77,14 @@ export const checkProvider = async (context: EngineContext, backends: readonly B
     return failed(`this coordinator has no provider "${first.provider}"`, 'run a Leasehold version that includes this provider')
   try {
     const config = JSON.parse(first.config) as Record<string, unknown>
+    const { policyLabels } = context.sweepSettings(provider.name)
     const checks = await withDeadline(`the ${first.provider} provider check`, deadlineMs, new AbortController().signal, (signal) =>
-      provider.doctor(config, { signal, isDirect: context.guardGraceMs !== undefined, ...(first.scope ? { scope: first.scope } : {}) }),
+      provider.doctor(config, {
+        signal,
+        policyLabels,
+        isDirect: context.guardGraceMs !== undefined,
+        ...(first.scope ? { scope: first.scope } : {}),
+      }),
     )
     return [...checks, ...cannotListWarning(provider)].map((check) => ({ ...check, message: `backend ${names}: ${check.message}` }))
   } catch (error) {
@@ -129,6 +135,19 @@ const checkDeclared = ({ unapplied }: EngineContext, actor: Actor): DoctorCheck[
     message,
     remedy: 'fix the cause; the coordinator retries every 30 s, and reads the file again when it restarts',
   }))
+
+/** The setting is the same for every provider. */
+export const checkPolicyLabels = (context: EngineContext): DoctorCheck[] => {
+  const pairs = new Set([...context.providers.keys()].flatMap((name) => context.sweepSettings(name).policyLabels ?? []))
+  return [...pairs]
+    .filter((pair) => pair.includes('*'))
+    .map((pair) => ({
+      name: 'policy labels',
+      level: 'warning',
+      message: `sweeps.policyLabels has "${pair}", but "*" is not a wildcard there`,
+      remedy: 'list each KEY=VALUE pair that your policy sets',
+    }))
+}
 
 const checkLimits = async (context: EngineContext, actor: Actor): Promise<DoctorCheck[]> => {
   const ofSettings = actor.project === null ? (context.ineffective ?? []) : []
@@ -328,6 +347,7 @@ export const runDoctor = async (
     ...folder,
     ...(await checkProviders(context, backends)),
     ...checkDeclared(context, actor),
+    ...(actor.project === null ? checkPolicyLabels(context) : []),
     ...(await checkLimits(context, actor)),
     ...checks,
     ...notifications,

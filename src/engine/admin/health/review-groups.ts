@@ -39,11 +39,13 @@ const readEntries = async (
   const plans = new Map((await rowsIn(session, 'plans', 'id', planIds)).map((plan) => [plan.id, entriesOf(plan)]))
   const targets = [...waiting.map(({ row }) => row.target_id), ...[...plans.values()].flat().map(({ target }) => target)]
   const machines = machinesByKey(await machinesNamed(session, project, targets))
-  const subjectOf = (findingID: string, target: string, name: string): ReviewSubject => {
-    const own = machines.get(target) ?? []
-    return { findingID, name: own[0]?.name ?? name, prices: new Map(own.map((machine) => [machine.resource_key, storedPrice(machine)])) }
-  }
   return waiting.map(({ row, code, reason, plan }) => {
+    const subjectOf = (findingID: string, target: string, name: string): ReviewSubject => {
+      // Two accounts can have the same resource id.
+      const own = (machines.get(target) ?? []).filter((one) => one.resource_key !== target || one.scope === (row.scope ?? one.scope))
+      const prices = new Map(own.map((machine) => [`${machine.scope} ${machine.resource_key}`, storedPrice(machine)]))
+      return { findingID, name: own[0]?.name ?? name, prices }
+    }
     const planned = plans.get(plan ?? '')?.map(({ findingID, target, name }) => subjectOf(findingID ?? row.id, target, name))
     const subjects = planned ?? [subjectOf(row.id, row.target_id, nameOf(row))]
     return { row, code, reason, plan, message: row.message, since: row.first_seen_at, subjects }
@@ -57,7 +59,7 @@ export const readReviewGroups = async (context: EngineContext, actor: Actor): Pr
   // An untracked resource is not a recorded machine, so only its finding has its price.
   for (const entry of entries.filter(({ code }) => code === 'untracked')) {
     const { target, price } = await findingView(context, entry.row)
-    entry.subjects = entry.subjects.map((subject) => ({ ...subject, prices: new Map([[target.id, price]]) }))
+    entry.subjects = entry.subjects.map((subject) => ({ ...subject, prices: new Map([[`${entry.row.scope} ${target.id}`, price]]) }))
   }
   return reviewGroups(entries)
 }

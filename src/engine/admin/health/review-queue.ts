@@ -36,6 +36,7 @@ const waitingOf = (context: EngineContext, row: FindingRow): Waiting[] => {
     reason: evidence.verdict?.reason ?? null,
     plan: row.code === 'plan-waiting' ? (evidence.plan ?? null) : null,
     removalId: evidence.removal ?? null,
+    isRefused: evidence.refusal === 'blocked',
     resources: evidence.targets?.length ?? 1,
   }
   return [waiting]
