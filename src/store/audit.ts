@@ -92,8 +92,12 @@ export const tornOfRefs = async (session: Session, range: RefRange): Promise<Tor
 }
 
 /** Operator actions on these refs, oldest first. */
-export const operatorRecordsOfRefs = async (session: Session, range: RefRange): Promise<AuditRecord[]> =>
-  range.refs.length === 0 ? [] : recordsIn(session, range).selectAll().where('kind', '=', 'operator').orderBy('id').execute()
+export const operatorRecordsOfRefs = async (session: Session, range: RefRange): Promise<AuditRecord[]> => {
+  if (range.refs.length === 0) return []
+  // With an `order by`, SQLite would read all of the project's records in that order.
+  const records = await recordsIn(session, range).selectAll().where('kind', '=', 'operator').execute()
+  return records.toSorted((a, b) => (a.id < b.id ? -1 : 1))
+}
 
 export interface AuditFilter {
   project: string | null

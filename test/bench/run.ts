@@ -15,6 +15,7 @@ import { exec } from './exec.ts'
 import { gcpSweep } from './gcp.ts'
 import { heartbeats, heartbeatsApart } from './heartbeats.ts'
 import { hetznerExpiry } from './hetzner.ts'
+import { history } from './history.ts'
 import { hung } from './hung.ts'
 import { idle } from './idle.ts'
 import { lists } from './lists.ts'
@@ -51,6 +52,7 @@ const benches: Record<string, Bench> = {
   hung,
   replicas,
   lists,
+  history,
   pickup,
   runners,
   obsolete,

@@ -88,7 +88,7 @@ withDocker('developing in a box', () => {
     slow,
     async (mode) => {
       const world = await openWorkTree(mode)
-      const { ok, home, boxes } = world
+      const { ok, cli, home, boxes } = world
       const install = { run: 'echo >> /installs', files: ['code'] }
       configure(world, { install })
       await ok('run -- true')
