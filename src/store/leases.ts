@@ -1,4 +1,5 @@
 /** Leases. Ended ones remain as evidence. */
+import { isLive } from '../model/lease/index.ts'
 import { sql, type Selectable } from 'kysely'
 import { among, rowsIn } from './bulk.ts'
 import { leaseCondition, type ReportConditions } from './report-conditions.ts'
@@ -49,6 +50,9 @@ const hasBox = sql<boolean>`id in (select id from leases where ${isLiveText}
   union all select lease_id from instances where state = 'busy'
   union all select lease_id from removals where ${isInState('open', 'gave-up')})`
 
+/** Reads the index of live leases, and not every lease in the order of the list. */
+const isAmongLive = sql<boolean>`id in (select id from leases where ${isLiveText})`
+
 const filtered = (session: Session, filter: LeaseFilter) => {
   const report = filter.report === undefined ? null : leaseCondition(session.dialect, filter.report)
   const { search, before } = filter
@@ -58,6 +62,7 @@ const filtered = (session: Session, filter: LeaseFilter) => {
     .selectFrom('leases')
     .$if(filter.project !== null, (query) => query.where('project', '=', filter.project as string))
     .$if(filter.states !== null, (query) => query.where('state', 'in', filter.states as LeaseState[]))
+    .$if(filter.states?.every(isLive) === true, (query) => query.where(isAmongLive))
     .$if(filter.withBox === true, (query) => query.where(hasBox))
     .$if(filter.provider !== null, (query) => query.where('provider', '=', filter.provider as string))
     .$if(filter.owner !== null, (query) => query.where('owner', '=', filter.owner as string))

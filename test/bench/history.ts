@@ -77,7 +77,8 @@ export const history = async (database: BenchDatabase, open: () => Promise<Bench
   const most = Number(process.env['LEASEHOLD_BENCH_LEASES'] ?? 100_000)
   const few = await timesAfter(database, most / 10)
   const second = await open()
-  const many = await timesAfter(second, most).finally(() => second.drop())
+  const many = await timesAfter(second, most)
+  await second.drop()
   return [...many].map(([what, ms]) => ({
     bench: 'history',
     database: database.name,

@@ -24,7 +24,10 @@ const longAgo = t0 - 365 * 86_400_000
 /** Adds year-old copies of the one existing box. Every second one was found by a sweep, and every tenth belongs to another project. */
 const addPast = (store: Store): Promise<void> =>
   store.write(async (tx) => {
-    const copies = async (table: 'ledger' | 'attempts' | 'removals' | 'audit' | 'events' | 'replicas', own: (n: number) => object): Promise<void> => {
+    const copies = async (
+      table: 'ledger' | 'attempts' | 'removals' | 'audit' | 'events' | 'replicas',
+      own: (n: number) => object,
+    ): Promise<void> => {
       const first = await tx.db.selectFrom(table).selectAll().executeTakeFirstOrThrow()
       const copy = (n: number) => ({
         ...first,
@@ -68,7 +71,7 @@ const readsThePast = async (store: Store, query: CompiledQuery, also?: RegExp): 
   const plan = rows.map((row) => row['detail'] ?? row['QUERY PLAN']).join('\n')
   if (store.dialect === 'postgresql') return /(?:rows=|loops=|Filter: )\d{4}/.test(plan)
   if (also?.test(plan)) return true
-  return /SCAN (?:ledger|attempts|removals|audit|events|replicas)\b(?!.*_(?:open|gave_up|closed|due|due_project|unsealed|running)$)|audit_project|_opened \(scope=\?\)|rowid>/m.test(
+  return /SCAN (?:ledger|attempts|removals|audit|events|replicas)\b(?!.*_(?:open|gave_up|closed|due|due_project|unsealed|running)$)|audit_project|native_id>|_opened \(scope=\?\)|rowid>/m.test(
     plan,
   )
 }

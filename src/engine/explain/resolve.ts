@@ -168,6 +168,8 @@ const recordedAs = async (session: Session, nativeId: string, key: string | null
     .selectAll('attempts')
     .select((select) => select.fn.coalesce('instances.provider', 'backends.provider').as('provider'))
     .where('attempts.native_id', '=', nativeId)
+    // The condition of the index `attempts_native`.
+    .where('attempts.native_id', '<>', sql.lit(''))
     .orderBy('attempts.opened_at', 'desc')
     .execute()
   const recorded = rows.map((row) => ({ key: keyOfAttempt(row.provider ?? '', row) ?? '', attempt: row }))

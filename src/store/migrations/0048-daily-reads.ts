@@ -5,7 +5,9 @@ export const dailyReads: Migration = {
   number: 48,
   name: 'daily-reads',
   statements: [
-    'create index attempts_native on attempts (native_id) where native_id is not null',
+    // With "is not null", SQLite would read this whole index for the list of running machines.
+    "create index attempts_native on attempts (native_id) where native_id <> ''",
+    'create index instances_created on instances (created_at)',
     // With the project, SQLite prefers this index to `audit_project`.
     'create index audit_ref on audit (ref, project) where ref is not null',
     'create index events_code on events (code, seq)',
