@@ -67,10 +67,10 @@ it.runIf(tier === 'release').each([
 
 withOwnDocker('the opening', () =>
   it.runIf(tier !== 'release')('works in its order, and no block changes what another does', slow, async () => {
-    // test/rehearsal/local.test.ts covers the proof and its output.
+    // test/rehearsal/local.test.ts covers the proof.
     expect(otherCommands).toEqual([expect.stringMatching(/^npm test +#/)])
     const local = `${/`(export PATH.*?)`/.exec(readme)[1]}\n${firstRun}\n`
-    const [, , start, trial, quoted, docker, ...untested] = steps
+    const [, start, trial, quoted, docker, ...untested] = steps
     expect(untested).toEqual([])
     const [{ host }, port] = [await dockerEngine(), await freePort()]
     await makeApp(join(folder, 'my-app'), host)

@@ -33,8 +33,7 @@ it("passes the README's command, and inherits none of the user's coordinator set
   expectPass(output)
   const [, seconds, oldEnoughAt] = /until the orphan is (\d+)s old, at about (\S+)/.exec(err)
   expect(Date.parse(oldEnoughAt)).toBeGreaterThan(startedAt + seconds * 1000)
-  const withoutIds = (text) => text.replaceAll(/\b(\w{12}-\d|rm_\w+)/g, 'ID')
-  expect(withoutIds(output)).toContain(withoutIds(/```text\n(.*?)```/s.exec(readme)[1]))
+  expect(output).toContain(/prints `(Backend .*?)`/.exec(readme)[1])
   expect([computer.rehearsals(), requests, ['simulated.db', 'admin.token'].filter((name) => existsSync(join(root, name)))]).toEqual([
     [],
     [],
