@@ -195,7 +195,8 @@ export const applyRejected = async (
   }
   const payload = { number: attempt.number, error: `${placementText(placementOf(attempt))}: ${error}` }
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.failed', payload)])
-  await insertNextAttempt(tx, { ...fresh, attempt })
+  const delayMs = outcome.isOutage ? repeatDelayMs(Math.min(rejected.length, 4)) : 0
+  await insertNextAttempt(tx, { ...fresh, attempt }, delayMs)
 }
 
 /** A throttled call created nothing, so the same attempt is called again when the budget allows. */

@@ -110,10 +110,14 @@ export const openNextAttempt = async (tx: Tx, lock: RowLock, work: ProvisionWork
 }
 
 /** The caller holds the instance's lock, and knows that the previous attempt has no usable box. */
-export const insertNextAttempt = async (tx: Tx, fresh: ProvisionWork & { attempt: AttemptRow }): Promise<void> => {
+export const insertNextAttempt = async (tx: Tx, fresh: ProvisionWork & { attempt: AttemptRow }, delayMs = 0): Promise<void> => {
   const last = fresh.attempt
   await insertOpenAttempt(tx, { ...last, number: last.number + 1 }, last.deadline_at - last.opened_at)
-  await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
+  await tx.db
+    .updateTable('instances')
+    .set(unlocked(tx.now + delayMs))
+    .where('id', '=', fresh.instance.id)
+    .execute()
 }
 
 /** Deletes a box that cannot be used. If `retry` is set and attempts remain, another is created under the same ref; otherwise the lease fails. */

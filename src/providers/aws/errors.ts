@@ -78,6 +78,11 @@ export const awsError = (error: unknown, action: string, region: string): CloudE
     return new CloudError('failed', code, `${action} got no answer from AWS in ${region}: ${why}`, action)
   }
   const text = errorText(error).replace(/\.$/, '')
+  // AWS gives both of these refusals the same general code.
+  if (text.includes('image is not eligible for Free Tier')) {
+    const next = "Choose a free image with --image or the backend's image, or upgrade the account's plan"
+    return new CloudError('refused', code, `the account's Free Plan does not allow this image (${code}). ${next}`, action)
+  }
   if (text.includes('not eligible for Free Tier')) {
     const next = "Choose c7i-flex.large or t3.small with --type or the backend's types, or upgrade the account's plan"
     return new CloudError('quota', code, `the account's Free Plan does not allow this instance type (${code}). ${next}`, action)

@@ -57,7 +57,16 @@ export const rejection = (error: unknown): CreateOutcome => {
   const elsewhere = concernsPlacement(error) || error.failure === 'failed'
   const code = rejectionCodes[error.code] ?? rejectionCodes[error.failure] ?? error.code
   const address = error.code === 'NoAddress' ? ({ lacksAddress: true } as const) : {}
-  return { kind: 'rejected', code, message: error.message, ...(elsewhere ? { tryElsewhere: true } : {}), ...address, ...rated(error) }
+  const outage = error.failure === 'failed' ? ({ isOutage: true } as const) : {}
+  return {
+    kind: 'rejected',
+    code,
+    message: error.message,
+    ...(elsewhere ? { tryElsewhere: true } : {}),
+    ...address,
+    ...outage,
+    ...rated(error),
+  }
 }
 
 /** For a create that failed after it was accepted. A refusal will repeat; only a server error or throttling is worth the same request. */

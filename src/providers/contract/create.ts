@@ -78,9 +78,10 @@ export type CreateOutcome = Rated &
       { kind: 'created'; resource: ResourceIdentity; ready: boolean; operation?: string }
     /**
      * The response proves that this call created nothing but the companions it recorded. Set `tryElsewhere` if another placement may
-     * succeed, as after a capacity or regional quota error. Set `lacksAddress` if the quota is that of public addresses.
+     * succeed, as after a capacity or regional quota error. Set `lacksAddress` if the quota is that of public addresses, and
+     * `isOutage` after a server error or a lost connection, so that the next placement waits.
      */
-    | { kind: 'rejected'; code: string; message: string; tryElsewhere?: true; lacksAddress?: true }
+    | { kind: 'rejected'; code: string; message: string; tryElsewhere?: true; lacksAddress?: true; isOutage?: true }
     /** The owner may or may not exist. */
     | { kind: 'uncertain'; message: string; resource: ResourceIdentity | null }
   )

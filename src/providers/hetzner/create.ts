@@ -15,8 +15,11 @@ import type { HetznerConfig } from './config.ts'
 import { markerOf, sshFirewall, type OpenProject } from './project.ts'
 import { describe, locationLabel, nameLabel, nameOf, pathOf, type Action, type Item, type Kind } from './resources.ts'
 
+/** A later type can cost three times as much, so each type is tried in every location first. */
 export const placementsOf = (machine: MachineSpec, config: HetznerConfig): Placement[] =>
-  placementsIn(machine, { ...config, spot: false }, () => [])
+  (machine.type === undefined ? config.types : [machine.type]).flatMap((type) =>
+    placementsIn({ ...machine, type }, { ...config, spot: false }, () => []),
+  )
 
 export const createServer = async (open: OpenProject, request: CreateRequest, given: CreateContext): Promise<CreateOutcome> => {
   const context = creating(given)

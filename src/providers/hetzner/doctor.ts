@@ -1,4 +1,5 @@
 /** Checks the token and the backend's choices. No request here changes anything. */
+import { manualPage } from '../../lib/package.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { tagWarnings } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
@@ -71,7 +72,7 @@ export const checkBackend = async (open: OpenProject, context: DoctorContext): P
   try {
     const { api, marker, scope } = await open(context, 'fresh')
     if (context.scope !== undefined && context.scope !== scope) {
-      const other = `the token's project is ${scope}, not ${context.scope}. Restore the token or, if the firewall ${markerName} was replaced, rebind it as docs/guide/hetzner.md describes`
+      const other = `the token's project is ${scope}, not ${context.scope}. Restore the token or, if the firewall ${markerName} was replaced, rebind it as ${manualPage('guide/hetzner.md')} describes`
       return [failed('project', marker === null ? missingMarker(context.scope) : other)]
     }
     await checkRegions(api, context)

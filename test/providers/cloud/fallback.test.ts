@@ -20,6 +20,8 @@ it.each([
   ['aws', 400, 'InvalidParameterCombination', "ENA is required for the 'm5.large' instance type", true],
   ['aws', 400, 'InvalidInput', "No default subnet for availability zone: 'us-east-1e'", true],
   ['aws', 400, 'PendingVerification', 'this region is being validated', true],
+  ['aws', 400, 'InvalidParameterCombination', 'The specified instance type is not eligible for Free Tier.', true],
+  ['aws', 400, 'InvalidParameterCombination', 'The specified image is not eligible for Free Tier.', false],
   ['aws', 400, 'InvalidParameterValue', 'Invalid IAM Instance Profile name', false],
   ['aws', 400, 'TagPolicyViolation', "The tag policy does not allow this value for the key 'Instance Type'", false],
   ['azure', 400, 'BadRequest', "The selected VM size cannot boot Hypervisor Generation '1'", true],

@@ -5,6 +5,8 @@ import { context, created } from '../../../src/plugin/conformance/request.ts'
 import { bornMs, directBoxes } from '../../../src/plugin/conformance/direct-boxes.ts'
 import { refusal } from '../../support/gcp/compute.ts'
 import { guardAccount, isInsert, userDataOf } from '../../support/gcp/server.ts'
+import { cloudEngine } from '../../support/cloud-engine.ts'
+import { sshPublicKey } from '../azure/support.ts'
 import { testWorld } from './support.ts'
 
 describe('creating a GCP instance', () => {
@@ -145,4 +147,17 @@ describe('the settings of a gcp backend', () => {
       false,
     ])
   })
+})
+
+it('outlasts an outage of 20 s in the read of the firewall rule', async () => {
+  const { gcp, provider, config } = await testWorld()
+  const e = await cloudEngine(provider, 'gcp', config, { input: { sshPublicKey } })
+  const endOutage = gcp.inject(
+    ({ method, path }) => method === 'GET' && path.includes('/firewalls/') && refusal(503, 'backendError', 'down'),
+  )
+  const { id } = await e.start()
+  const endsAt = (await e.store.now()) + 20_000
+  await e.eventually('the outage ends', async () => (await e.store.now()) >= endsAt)
+  endOutage()
+  expect((await e.when(id, ({ state }) => state !== 'provisioning')).state).toBe('active')
 })

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { Ajv } from 'ajv'
 import { describe, expect, it, vi } from 'vitest'
+import { createHetznerProvider } from '../../../src/providers/hetzner/index.ts'
 import { directBoxes } from '../../../src/plugin/conformance/direct-boxes.ts'
 import { listAll } from '../../../src/plugin/conformance/listing.ts'
 import { connect } from '../../../src/providers/hetzner/client.ts'
@@ -180,4 +181,11 @@ describe.skipIf(!existsSync(specification))("Hetzner's specification (skipped wi
     }
     expect(new Set(world.calls.map(({ method }) => method)).size).toBe(4)
   })
+})
+
+it('tries a type in every location before the next type', () => {
+  const provider = createHetznerProvider()
+  const config = provider.parseConfig({ regions: ['nbg1', 'fsn1'], types: ['cx23', 'cpx22'] })
+  const order = provider.placements({}, config).map(({ location, choice }) => `${choice.type} ${location}`)
+  expect(order).toEqual(['cx23 nbg1', 'cx23 fsn1', 'cpx22 nbg1', 'cpx22 fsn1'])
 })
