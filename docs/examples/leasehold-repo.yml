@@ -17,7 +17,9 @@ sync: true
 #   run: npm ci
 #   files: [package-lock.json]
 
-# jobs:
+jobs:
+  hello: # leasehold run --job hello
+    run: uname -a
 #   test: # leasehold run --job test
 #     run: npm test --
 #     download: [coverage]

@@ -152,7 +152,7 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
     await warnIfHiding(cli, config)
   }
   const next = isRepo
-    ? `leasehold run ${starter === null ? '-- COMMAND' : '--job test'}`
+    ? `leasehold run --job ${starter === null ? 'hello' : 'test'}`
     : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`
   if (isRepo && config !== null && !flags.json)
     cli.say('for a Docker box with your services, delete the file and run "leasehold init --repo --provider docker"')

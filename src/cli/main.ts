@@ -9,6 +9,7 @@ import { commandHint, usageHint } from './support/habits.ts'
 import { processIo, type Io } from './support/io.ts'
 import { load, mount } from './support/mount.ts'
 import { examples, withConnection } from './support/options.ts'
+import { shortenHelp } from './support/short-help.ts'
 import { printable } from './output/text.ts'
 import { packageVersion } from '../lib/package.ts'
 
@@ -36,8 +37,8 @@ const build = (cli: Cli): Command => {
   withConnection(program)
   mount(program, hidden, { hidden: true })
   for (const [heading, entries] of Object.entries(visible)) mount(program.commandsGroup(heading), entries)
-  examples(program, 'run -- make test', 'warmup --slug demo --ttl 2h', 'explain demo', 'sweep --dry-run')
-  return program.addHelpText('after', '\nRun "leasehold <command> --help" for the options and examples of a command.')
+  examples(program, 'run -- uname -a', 'init --repo', 'run --job hello --trust', 'warmup --slug demo', 'explain demo', 'stop demo')
+  return program.addHelpText('after', '\nRun "leasehold <command> -h" for the usual options of a command, or --help for all.')
 }
 
 /**
@@ -85,6 +86,7 @@ export const runCli = async (words: readonly string[], io: Io = processIo()): Pr
   try {
     const program = build(cli)
     const called = await loadCalled(program, argv, cli)
+    if (argv.find((word) => word === '-h' || word === '--help') === '-h') shortenHelp(called, pathOf(called))
     await program.parseAsync(argv, { from: 'user' }).catch((error: unknown) => {
       const hint = error instanceof CommanderError ? usageHint(called.name(), error.code, argv) : undefined
       if (hint !== undefined) cli.say(hint)

@@ -204,7 +204,10 @@ it('init --repo adds an install command and a test job for the lockfile', async 
   expect((await run('init --repo')).out).toContain('leasehold run --job test')
   const written = parse(readFileSync(join(root, '.leasehold.yml'), 'utf8'))
   const install = { run: 'npx --yes pnpm install --frozen-lockfile', files: ['pnpm-lock.yaml'] }
-  expect([written, (await run('warmup')).status]).toEqual([{ sync: true, install, jobs: { test: { run: 'npx --yes pnpm run test' } } }, 0])
+  expect([written, (await run('warmup')).status]).toEqual([
+    { sync: true, install, jobs: { hello: { run: 'uname -a' }, test: { run: 'npx --yes pnpm run test' } } },
+    0,
+  ])
 })
 
 it.each(['npm ci', '{ run: npm ci }', '{ run: a, files: [../b] }', '{ run: a, files: b, file: c }'])(

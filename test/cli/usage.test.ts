@@ -213,3 +213,14 @@ describe('the command line', () => {
     expect(coordinator.seen).toEqual([])
   })
 })
+
+describe('-h', () => {
+  it.each(commands.map((words) => [words.join(' '), words] as const))('of %s shows at most 22 options', async (_name, words) => {
+    const [short, full] = [await box.run([...words, '-h']), await box.run([...words, '--help'])]
+    const countIn = ({ out }) => out.match(/^ {2}-/gm).length
+    expect(countIn(short)).toBeLessThanOrEqual(22)
+    if (countIn(full) <= 22) return expect(short).toEqual(full)
+    expect(short.out.trimEnd().split('\n').length).toBeLessThanOrEqual(24)
+    return expect(short.out).toContain(`leasehold ${words.join(' ')} --help`)
+  })
+})

@@ -40,6 +40,8 @@ export const withStarter = (template: string, root: string): string | null => {
   files: [${lockfile}]
 
 jobs:
+  hello: # leasehold run --job hello
+    run: uname -a
   test: # leasehold run --job test
     run: ${test}
 `

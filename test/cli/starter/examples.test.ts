@@ -15,7 +15,7 @@ const checkOut = (name) => {
   const sections = readFileSync(join(examples, `${name}.txt`), 'utf8')
     .split(/^-- /m)
     .slice(1)
-  const { '.leasehold.yml': expected, ...files } = Object.fromEntries(sections.map((section) => section.split(' --\n')))
+  const { '.leasehold.yml': expected, ...files } = Object.fromEntries(sections.map((section) => section.split(/(?<=^[^\n]*) --\n/)))
   const box = sandbox('none')
   onTestFinished(() => box.remove())
   const root = join(box.root, 'repository')
@@ -114,7 +114,10 @@ it('copies nothing from the workflow in the plain form', async () => {
   const { defaults, jobs } = await readRepoFile(join(root, '.leasehold.yml'))
   expect([defaults, [...jobs]]).toEqual([
     { sync: true, install: { run: 'npx --yes pnpm@8 install --frozen-lockfile', files: ['pnpm-lock.yaml'] } },
-    [['test', { run: 'npx --yes pnpm@8 test' }]],
+    [
+      ['hello', { run: 'uname -a' }],
+      ['test', { run: 'npx --yes pnpm@8 run test' }],
+    ],
   ])
 })
 
