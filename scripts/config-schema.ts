@@ -108,7 +108,7 @@ const shapes: Partial<Record<SettingName, Schema>> = {
     properties: {
       ...sweepPolicy,
       providers: entries(/^[a-z]/, [], sweepPolicy),
-      policyLabels: names('Exact KEY=VALUE pairs that are no wish to keep an orphan.'),
+      policyLabels: { ...names('Exact KEY=VALUE pairs that are no wish to keep an orphan.'), type: 'array' },
     },
   },
   notifications: entries(/^[a-z0-9][a-z0-9_-]{0,62}$/, ['type'], {

@@ -1,4 +1,5 @@
 /** `leasehold runners`. */
+import { manualPage } from '../lib/package.ts'
 import { setMaxListeners } from 'node:events'
 import type { Command } from 'commander'
 import type { Settings } from '../model/settings/config.ts'
@@ -65,7 +66,8 @@ const readOptions = async (cli: Cli, flags: Flags): Promise<RunnersOptions & { s
   const { clientWith, findCoordinator, findToken } = await import('../leasing/session.ts')
   const { environment, folder } = cli.io
   const sets = parseRunners((await cli.settings(flags)).runners.value)
-  if (sets.length === 0) throw usageError('no runner set is declared. Add "runners" to leasehold.yml; see docs/guide/runners.md')
+  if (sets.length === 0)
+    throw usageError(`no runner set is declared. Add "runners" to leasehold.yml; see ${manualPage('guide/runners.md')}`)
   const { settings, client: usual } = await cli.session(flags)
   const coordinator = findCoordinator(settings)
   const options = { sets, data: settings.data, environment, folder, settings }

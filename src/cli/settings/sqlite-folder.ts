@@ -1,3 +1,4 @@
+import { manualPage } from '../../lib/package.ts'
 import { Option, type Command } from 'commander'
 import type { Cli, Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
@@ -11,6 +12,8 @@ export const withFolder = (command: Command): Command =>
 export const sqliteFolder = async (cli: Cli, flags: Flags, tool: string): Promise<string> => {
   const { databaseUrl, data } = await cli.settings(flags)
   if (databaseUrl.value !== null)
-    throw usageError(`this command is for SQLite, but ${databaseUrl.origin} selects PostgreSQL: use ${tool}; see docs/guide/backup.md`)
+    throw usageError(
+      `this command is for SQLite, but ${databaseUrl.origin} selects PostgreSQL: use ${tool}; see ${manualPage('guide/backup.md')}`,
+    )
   return data.value
 }

@@ -1,4 +1,5 @@
 /** The services of a work tree's new box start empty. This decides which box has their earlier data, and what to say about it. */
+import { manualPage } from '../../lib/package.ts'
 import { iso } from '../../lib/iso-time.ts'
 import type { LeaseView } from '../wire/index.ts'
 import { areOfOneTree, differingAspects } from './tree-name.ts'
@@ -45,5 +46,5 @@ export const earlierDataText = (created: LeaseView, earlier: LeaseView, end: Dat
   // A new branch is no mistake to undo.
   const undo =
     isUsable && changesOf(created, earlier).some((aspect) => aspect !== 'branch') ? 'Undo the change to use that box again. ' : ''
-  return `The earlier data stays in ${box} until ${until}. ${undo}To copy the data, see "Carry a database over" in docs/guide/docker.md`
+  return `The earlier data stays in ${box} until ${until}. ${undo}To copy the data, see "Carry a database over" in ${manualPage('guide/docker.md')}`
 }

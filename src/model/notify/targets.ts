@@ -1,4 +1,5 @@
 /** The setting `notifications`: where to send events, and which. Errors never repeat a value, because addresses can be secrets. */
+import { manualPage } from '../../lib/package.ts'
 import { isMapping, parseMapping } from '../../lib/mapping.ts'
 import { eventCodes, findingCodes } from '../codes.ts'
 import { unknownKey } from '../settings/fields.ts'
@@ -74,7 +75,7 @@ const parseTarget = (name: string, given: unknown): Target => {
   for (const pattern of events) {
     const [, finding = 'orphan'] = pattern.split(':')
     if (codesOf([pattern]).length === 0 || !Object.hasOwn(findingCodes, finding))
-      refuse(`no event matches "${pattern}"; the codes are listed in docs/reference/events.md`)
+      refuse(`no event matches "${pattern}"; the codes are listed in ${manualPage('reference/events.md')}`)
   }
   return { name, type, url: source('url') ?? refuse('it needs url, urlEnv or urlFile'), secret, events, projects: list('projects') }
 }

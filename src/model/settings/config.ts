@@ -2,6 +2,7 @@
  * Resolves each setting and its origin from flags, the environment and the parsed file, without I/O. The precedence is flag, environment,
  * file, default. An empty environment variable counts as unset, except for the token.
  */
+import { manualPage } from '../../lib/package.ts'
 import { parseMapping } from '../../lib/mapping.ts'
 import { oddSpaceNote } from '../../lib/text.ts'
 import { repoKeys } from '../repo/defaults.ts'
@@ -70,7 +71,7 @@ const readValue = (name: SettingName, value: string, absolute: (path: string) =>
 const whyUnknown = ({ key, value }: FileEntry): string =>
   repoKeys.includes(key) && (isPlain(value) || !Object.hasOwn(definitions, `${key}s`))
     ? `unknown key "${key}"; it belongs in the repository's .leasehold.yml, with a leading dot`
-    : unknownKey(key, settingNames, 'the keys are listed in docs/reference/configuration.md')
+    : unknownKey(key, settingNames, `the keys are listed in ${manualPage('reference/configuration.md')}`)
 
 /** Every setting with its origin, or the first error, which gives its location and never shows a secret. */
 export const resolveConfig = (sources: ConfigSources): ConfigResult => {
