@@ -38,6 +38,8 @@ withDocker('a command and its client', () => {
     suspended.kill('SIGSTOP')
     await kill(await start('--sync-back', `trap 'echo TERM > got' TERM; (trap '' TERM; echo; exec sleep 604) & wait`))
     expect(await sleepers()).toEqual(['601', '602', '603'])
+    // A fetch leaves new files in the box while a job runs.
+    await ok('kill .')
     await ok('run --sync-back')
     expect(home('cat got')).toBe('TERM\n')
   })

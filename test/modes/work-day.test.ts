@@ -106,17 +106,18 @@ withOwnDocker('a random day in a work tree', () =>
       }),
       freeze: whileAsleep(async () => {
         await ok('freeze --reason incident')
-        await run('.')
+        const { box } = await run('.')
         await ok('freeze --lift')
+        await explain(box)
       }),
       hold: whileAsleep(async (box) => {
         if (box.isKept) return
         const { id } = await json(`hold add ${box.id} --reason evidence`)
-        named.delete(box.name)
-        await run('.')
+        const { box: held } = await run('.')
         await pause(2 * day)
-        box.heldUntil = now()
+        held.heldUntil = now()
         await ok(`hold remove ${id}`)
+        await explain(held)
         await pause(6 * day)
       }),
     }

@@ -125,7 +125,7 @@ withEachEngine('services beside a box', () => {
       for (const target of [service.slice(0, 12), parts.at(-1), parts.at(-2)])
         holds.push(await world.json('hold', 'add', target, '--reason', 'data'))
       expect(new Set(holds.map(({ targetID }) => targetID))).toEqual(new Set([`docker/engine/${cloudID}`]))
-      await world.json('hold', 'add', `docker/engine/${name}`, '--reason', 'data')
+      await world.json('hold', 'add', `docker/engine/${name}`, '--reason', 'by name')
       for (const hold of holds) await world.json('hold', 'remove', hold.id)
       expect([(await cli(['stop', id])).status, (await leftOf(id)).length]).toEqual([7, parts.length])
       await world.json('hold', 'remove', name)
