@@ -132,7 +132,7 @@ const defineUpdate = (command: Command, cli: Cli): void => {
       throw usageError('specify --set KEY=VALUE, --setup-file FILE, --default or --new-account')
     const { client, settings, direct } = await cli.session(flags)
     const body = {
-      config: { ...Object.fromEntries(settingsOf(flags)), ...readSetupFile(flags, cli) },
+      config: { ...Object.fromEntries(settingsOf(flags)), ...(await readSetupFile(flags, cli)) },
       ...(flags['default'] ? { isDefault: true } : {}),
       ...(flags['newAccount'] ? { newAccount: true } : {}),
     }
@@ -168,7 +168,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     // `--host` of other commands is where the coordinator listens.
     const { client, settings } = await cli.session(Object.fromEntries(Object.entries(flags).filter(([key]) => !isDockerFlag(key))))
     const given = settingsOf(flags)
-    const set = [...given, ...dockerSettings(flags, given), ...Object.entries(readSetupFile(flags, cli))]
+    const set = [...given, ...dockerSettings(flags, given), ...Object.entries(await readSetupFile(flags, cli))]
     const body = {
       name,
       provider: flags['provider'],

@@ -47,7 +47,7 @@ const defineCreate = (command: Command, cli: Cli): void => {
       ...(flags['ttl'] === undefined ? {} : { ttlSeconds: flags['ttl'] as number }),
       ...(flags['label'] === undefined ? {} : { labels: flags['label'] }),
       ...machineRequest(flags),
-      ...readSetupFile(flags, cli),
+      ...(await readSetupFile(flags, cli)),
     }
     const { fleet, warnings } = (await client.call<{ fleet: FleetView; warnings?: string[] }>('POST', '/v1/fleets', { body })).body
     const { ttlSeconds: requestedSeconds = 0 } = body
