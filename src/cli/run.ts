@@ -9,6 +9,7 @@ import { attachLease, leaveIdle } from '../leasing/handle.ts'
 import type { Holder } from '../leasing/holder.ts'
 import { reportMode } from '../leasing/mode.ts'
 import { detachInBox, type PrepareOptions, runInBox, type RunResult, syncBackOnly } from '../leasing/run/index.ts'
+import type { Session } from '../leasing/session.ts'
 import { wakeIfExpired } from '../leasing/stopped.ts'
 import { fetchAdvice, reportEarlierEdits } from '../leasing/unreturned.ts'
 import type { Refused } from '../leasing/use.ts'
@@ -27,6 +28,7 @@ import { readRunOptions, type RunOptions } from './leasing/run-options.ts'
 import { findReused } from './leasing/stop-many.ts'
 import { underInterrupts } from './leasing/supervise.ts'
 import { findLease } from './leasing/use-box.ts'
+import { expectedProvider } from './repo/approval.ts'
 import { applyRepoFile, type Defaulted, withRepoOptions } from './repo/defaults.ts'
 import { missingInstallHint } from './repo/starter.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
@@ -89,14 +91,22 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   const { flags } = defaulted
   const options = readRunOptions(defaulted, purpose, cli.io)
   const folder = options.startFolder ?? cli.io.folder
+  let opening: Promise<Session> | undefined
+  const openSession = (): Promise<Session> => {
+    opening ??= cli.session(flags).catch(ownFailure)
+    return opening
+  }
+  // A fetch sends nothing, and the create reports a failed prediction better.
+  const sendsTo = async (): Promise<string | undefined> =>
+    options.words.length === 0 ? undefined : expectedProvider(await openSession(), flags).catch(() => undefined)
   // Bad input must not cost a box. With an existing one, the work tree is read while the box lists its files.
   const checkTree = async (): Promise<void> => {
-    if (options.sync) options.sync.checked = await checkSync({ folder, environment: cli.io.environment }, options.sync)
+    if (options.sync) options.sync.checked = await checkSync({ folder, environment: cli.io.environment }, options.sync, sendsTo)
   }
   const mayReuse = Boolean(flags['reuse']) && options.sync !== null && options.words.length > 0
   if (options.id === undefined && !mayReuse) await checkTree()
   if (options.ports) await (await import('../box/ports/index.ts')).checkExactPorts(options.ports.named)
-  const session = await cli.session(flags).catch(ownFailure)
+  const session = await openSession()
   const holder = holderOf(cli, session, flags, folder)
   const runsHere = options.id === undefined && (await checkFallback(cli, session, flags).catch(ownFailure))
   if (runsHere) holder.reporter.info(`the command runs on this computer, in ${folder} (direct mode, provider process)`)

@@ -283,3 +283,13 @@ it('keeps a reference under env literal, and says how to forward a variable', as
   expect((await run('run --trust -- ls')).err.match(/To forward your own \w+/g)).toEqual(['To forward your own SECRET'])
   expect(started[0].variables.SECRET).toBe('${SECRET}')
 })
+
+it('refuses an untracked secret before it leases a box on another computer, but not a fetch or a process box', async () => {
+  write('TOKEN=planted', '.env')
+  execFileSync('git', ['init', '-q'], { cwd: root })
+  for (const place of ['--provider aws', '--backend ec2', '--backend ec2 --reuse dev'])
+    expect(await run(`run ${place} --sync -- true`), place).toMatchObject({ status: 2, err: expect.stringContaining('untracked .env') })
+  expect((await run('run --backend ec2 --reuse dev --sync-back')).err).toContain('you have no lease')
+  expect([created(), JSON.stringify(coordinator.seen)]).toEqual([[], expect.not.stringContaining('planted')])
+  expect((await run('run --sync -- true')).status).toBe(0)
+})

@@ -42,6 +42,12 @@ withDocker('a run', () => {
     expect(Object.keys(await boxes())).toHaveLength(1)
   })
 
+  it('sends an untracked secret to Docker on a Unix socket, which is on this computer', slow, async () => {
+    const { ok, home } = await openWorkTree('direct')
+    home('echo planted > .env')
+    expect((await ok('run -- cat .env')).out).toBe('planted\n')
+  })
+
   it("saves its download before a coordinator's TTL deletes the box", slow, async () => {
     const { cli, home, boxes } = await openWorkTree('coordinator')
     const { status, err } = await cli('run --no-reuse --ttl 40s --download model --download-to saved -- echo weights > model; sleep 600')

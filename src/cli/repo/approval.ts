@@ -17,7 +17,7 @@ import type { Session } from '../../leasing/session.ts'
  */
 export type Approve = (session: Session, provider?: string) => Promise<void>
 
-const expectedProvider = async (session: Session, flags: Flags): Promise<string | undefined> => {
+export const expectedProvider = async (session: Session, flags: Flags): Promise<string | undefined> => {
   const { client, settings } = session
   if (typeof flags['id'] === 'string') return (await getLease(client, flags['id'], openClaims(settings.data.value))).provider
   if (typeof flags['provider'] === 'string') return flags['provider']
