@@ -125,6 +125,21 @@ withDocker('a job in a Docker box', () => {
     expect(await boxes()).toEqual({})
   })
 
+  it.each(['logs . --follow --download code --download-to ../saved', 'run --sync-back'])(
+    'blocks "stop ." for its declared download until "%s"',
+    slow,
+    async (collect) => {
+      const { ok, cli, home, boxes } = await openWorkTree('direct')
+      home(`echo 'jobs: {train: {run: "echo result > code", download: code}}' >> .leasehold.yml`)
+      await ok('run --detach --job train')
+      await ok('logs . --follow')
+      expect(await cli('stop .')).toMatchObject({ status: 2, err: expect.stringMatching(/leasehold cp \S+:code/) })
+      await ok(collect)
+      await ok('stop .')
+      expect([home('cat ../saved/code 2> /dev/null || cat code'), await boxes()]).toEqual(['result\n', {}])
+    },
+  )
+
   it('blocks "stop ." while a process of its session runs, unlike a server or --retain', slow, async () => {
     const { ok, cli, home, boxes, begin } = await openWorkTree('direct')
     await ok('run --detach -- sleep 600 > /dev/null 2>&1 &')
@@ -134,7 +149,7 @@ withDocker('a job in a Docker box', () => {
     expect(await cli('stop . --retain')).toMatchObject({ status: 2, err: expect.stringContaining('is in use') })
     await attached.end()
     await ok('stop . --retain')
-    home(`git checkout -qb other; echo 'jobs: {dev: {run: sleep 600, watch: true}}' >> .leasehold.yml`)
+    home(`git checkout -qb other; echo 'jobs: {dev: {run: sleep 600, watch: true, download: log}}' >> .leasehold.yml`)
     await ok('run --detach --job dev')
     await ok('stop .')
     expect(Object.keys(await boxes())).toHaveLength(1)

@@ -23,6 +23,7 @@ import { saveNewCommits } from './save-commits.ts'
 import type { Run, TreeUse } from './session.ts'
 import { inTurn, type Pairing, type Turn } from './turn.ts'
 import { markCollected } from './uncollected.ts'
+import { settleDownloads } from './unsaved-downloads.ts'
 import { abandonedEdits, mayIgnoreResults, newEdits } from './unsaved-edits.ts'
 import { applyChanges, readList, recordChanges } from './update.ts'
 import type { Sides } from './changes.ts'
@@ -187,6 +188,7 @@ const returnEdits = async (turn: Turn, options: SyncBackOptions): Promise<Return
       entry,
       afterFetch(entry.result, state, (path) => record.sent.has(path)),
     )
+  if (isAfterJob && state === 'saved') await settleDownloads(turn, returned.written)
   if (returned.state === 'saved' && by.kind !== 'before-run') {
     const onlyInBox = await findOnlyInBox(turn, sides, returned.notReturned)
     returned.notReturned.push(...onlyInBox.notReturned)

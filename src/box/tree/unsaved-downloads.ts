@@ -13,6 +13,14 @@ import { copyUnsavedAdvice } from './unsaved-edits.ts'
 
 const fromRoot = (path: string): string => posix.resolve('/', path)
 
+/** These files are now on this computer, so they are no longer unsaved downloads. */
+export const settleDownloads = async ({ pairing }: Turn, paths: readonly string[]): Promise<void> => {
+  const copied = new Set(paths.map(fromRoot))
+  const wasCopied = (path: string): boolean => copied.has(fromRoot(path))
+  for (const entry of await pairing.unsaved.abandoned())
+    if (entry.result.kind === 'download') pairing.unsaved.update(entry, leftAfterCopy(entry.result, wasCopied))
+}
+
 /** @param archive where the box will keep the edited files. It becomes an unsaved result if one of them cannot be copied. */
 export const copyFailedDownloads = async (turn: Turn, edited: readonly [string, Signature][], archive: string): Promise<void> => {
   const { session, pairing } = turn
@@ -30,7 +38,6 @@ export const copyFailedDownloads = async (turn: Turn, edited: readonly [string, 
   pairing.warn(sentences.join('. '))
   // A command whose client has died may write its result again.
   if ((await findAbandoned(turn)).length > 0) return
-  const copied = new Set([...files.keys()].filter((path) => !missing.includes(path)).map(fromRoot))
-  const wasCopied = (path: string): boolean => copied.has(fromRoot(path))
-  for (const entry of entries) pairing.unsaved.update(entry, leftAfterCopy(entry.result, wasCopied))
+  const copied = [...files.keys()].filter((path) => !missing.includes(path))
+  await settleDownloads(turn, copied)
 }

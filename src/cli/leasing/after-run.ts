@@ -58,12 +58,12 @@ export const reportSyncBack = async (
 }
 
 /**
- * Keeps `logs --stop` from deleting a job's declared results. It releases no reused box, and a process box's files are already here.
+ * Keeps `logs --stop` and `stop .` from deleting a job's declared results. A process box's files are already here.
  * Never throws, because the job is running.
  */
 const noteJobDownloads = ({ cli, handle: { holder, lease }, options }: Run, { subfolder }: RunResult): void => {
   const paths = options.downloadsAreOptional ? [] : below(subfolder, options.skippedDownloads ?? [])
-  if (paths.length === 0 || lease.reuse !== undefined || lease.provider === 'process') return
+  if (paths.length === 0 || (lease.reuse !== undefined && options.isServer) || lease.provider === 'process') return
   try {
     unsavedOf(holder, lease).add({ kind: 'download', paths })
   } catch (error) {

@@ -41,7 +41,8 @@ export const requireStoppable = async (
   const [reason] = reasons
   if (reason === undefined) return
   if (reasons.includes('awaiting_fetch')) throw usageError(`nothing was stopped: ${await unfetchedText(holder, lease)}`)
-  const read = reason === 'job' ? `Read its output with "leasehold logs ${lease.id}", or delete` : 'Delete'
+  const read =
+    reason === 'job' ? `Read its output with "leasehold logs ${lease.id} --follow" and save the files that you need, or delete` : 'Delete'
   throw usageError(`nothing was stopped: ${lease.slug} ${stayReasons[reason]}. ${read} the box with ${stopAdvice(lease)}`)
 }
 
