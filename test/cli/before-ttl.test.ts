@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { losesFilesAtTtl } from '../../src/leasing/run/before-ttl.ts'
 import { collectionTime } from '../../src/model/lease/collection.ts'
 import { scratchFolder } from '../support/git.ts'
 import { sh } from './boxes/checkout.ts'
@@ -55,4 +56,12 @@ it.each([
   ['has been given more time by another command', {}, { extendsBy: 3600 }],
 ])('lets a command finish that %s', async (_case, lease, options) => {
   expect((await runNearTtl(lease, options)).endedBy).toBeNull()
+})
+
+it.each([
+  ['docker', 'true', true],
+  ['docker', undefined, false],
+  ['process', 'true', false],
+])('in direct mode, the TTL of a %s box with CI=%s loses its files: %s', (provider, CI, loses) => {
+  expect(losesFilesAtTtl({ lease: { provider }, holder: { direct: {}, environment: { CI } } })).toBe(loses)
 })

@@ -7,13 +7,14 @@ import { collectionTime } from '../../model/lease/collection.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import { isHeld } from '../explanation.ts'
 import type { LeaseHandle } from '../handle.ts'
+import { isCi } from '../settings/load.ts'
 
 const pollMs = 500
 const readMs = 3000
 
-/** A process box writes to the caller's folder, and without a coordinator the TTL only stops a Docker box. */
-export const losesFilesAtTtl = (handle: LeaseHandle): boolean =>
-  handle.lease.provider !== 'process' && !(handle.holder.direct && keepsFiles(handle.lease))
+/** A process box writes to the caller's folder. Without a coordinator the TTL only stops a Docker box, but CI discards it with the runner. */
+export const losesFilesAtTtl = ({ lease, holder }: LeaseHandle): boolean =>
+  lease.provider !== 'process' && (!holder.direct || !keepsFiles(lease) || isCi(holder.environment))
 
 /** Another command may have extended the lease or put a hold on it. If that cannot be read, the known TTL applies. */
 const isReprieved = async (handle: LeaseHandle): Promise<boolean> => {
