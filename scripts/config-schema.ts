@@ -84,7 +84,7 @@ const shapes: Partial<Record<SettingName, Schema>> = {
       default: '1h',
       description: "The longest job. A lease's TTL is 15 minutes more, or 1 hour with min.",
     },
-    allowPublic: { type: 'boolean', description: 'Do not warn that public repositories can use the set.' },
+    allowPublic: { type: 'boolean', description: 'Take jobs although public repositories can use the set.' },
     allowProcess: { type: 'boolean', description: "Allow process boxes, whose jobs can read this machine's files and credentials." },
   }),
   projects: {

@@ -202,6 +202,11 @@ describe('in a CI job', () => {
     expect(err).toMatch(/sets these keys: url .*--config leasehold.yml/s)
   })
 
+  it('--trust sends it there', async () => {
+    write(here, `url: ${named.url}`)
+    expect([(await run('warmup --trust', { ...token, CI: 'true' })).status, sent(named)[0]]).toEqual([0, 'Bearer canary-token'])
+  })
+
   it.each([
     ['LEASEHOLD_URL', () => ['list', { LEASEHOLD_URL: named.url }]],
     ['--url', () => [`list --url ${named.url}`]],

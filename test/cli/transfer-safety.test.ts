@@ -207,8 +207,9 @@ describe('--sync-back', () => {
     await home.sync()
     inBox(`${remote}; echo also > src/b`)
     const status = home.sh(`${local}; git status --short; git diff`)
-    const { conflicts, savedTo } = await home.back()
+    const { conflicts, savedTo, summary } = await home.back()
     expect([conflicts, home.sh('git status --short; git diff')]).toEqual([[path], status])
+    expect(summary.includes('There is no copy of a,')).toBe(remote === 'rm a; mkdir a')
     expect(filesIn(savedTo)).toMatchObject({ 'changed/src/b': 'also\n', 'deleted.txt': remote === 'rm a' ? 'a\n' : '' })
   })
 
