@@ -135,7 +135,8 @@ export const watchTree = async (
       scanMoreOften(
         "--watch gets no file events for some edits, so it scans the work tree more often. Under WSL, move the work tree from /mnt to Linux's own disk",
       )
-    const tookMs = outcome.kind === 'sent' && outcome.paths.length === 0 ? performance.now() - began : 0
+    // The time to ask the box about a skipped file says nothing about the tree's size.
+    const tookMs = outcome.kind === 'sent' && !outcome.askedBox ? performance.now() - began : 0
     const pauseMs = events === 'complete' ? Math.max(tuning.scanMs, 100 * tookMs) : Math.max(tuning.unwatchedScanMs, 5 * tookMs)
     if (isScan || performance.now() + pauseMs < due.scan) due.scan = performance.now() + pauseMs
     return outcome

@@ -24,7 +24,7 @@ import { readPause } from './git-state.ts'
 
 export type Sending =
   /** `postponed`: files that are being written, and must be tried again. */
-  | { kind: 'sent'; paths: string[]; postponed: string[] }
+  | { kind: 'sent'; paths: string[]; postponed: string[]; askedBox: boolean }
   /** Nothing was sent, and the same paths must be tried again. */
   | { kind: 'paused'; why: string }
   | { kind: 'other-branch'; head: Head }
@@ -185,7 +185,7 @@ export const openSender = (context: BoxContext, connection: Connection, options:
     const sent = await sendSteady(tree, paths)
     const postponed = paths.filter((path) => !sent.has(path))
     unsteadyTries = new Map(postponed.map((path) => [path, (unsteadyTries.get(path) ?? 0) + 1]))
-    return { kind: 'sent', paths: [...sent].filter((path) => !blocked.has(path)), postponed }
+    return { kind: 'sent', paths: [...sent].filter((path) => !blocked.has(path)), postponed, askedBox: sent.size > 0 }
   }
   return {
     send: (hints) => send(hints).catch((error: unknown) => (error instanceof Cancelled ? error.outcome : Promise.reject(error))),
