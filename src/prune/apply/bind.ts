@@ -4,9 +4,9 @@ import type { JsonMap } from '../../model/prune/document.ts'
 import { restartOf, roleOf } from '../../model/prune/role.ts'
 import { boundNode, boundTo, overlapsItself, withoutOverlap } from '../../model/prune/swarm/binding.ts'
 import { constraintsKey } from '../../model/prune/swarm/constraints.ts'
-import { hasStarted, writersOf } from '../../model/prune/swarm/last-runs.ts'
-import { placementOf, type Placement, type VolumeLocations } from '../../model/prune/swarm/placement.ts'
-import { localVolumesOf } from '../../model/prune/swarm/volume-mounts.ts'
+import { hasStarted, writerOf, writersOf } from '../../model/prune/swarm/last-runs.ts'
+import { nodeOfPartners, partnersOf, placementOf, type Placement, type VolumeLocations } from '../../model/prune/swarm/placement.ts'
+import { localVolumesOf, reusableMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
 import { startsTasks } from '../../model/prune/swarm/writers.ts'
 import { unread } from '../../model/prune/sweep/facts.ts'
 import type { NamedSpec } from '../../providers/swarm/index.ts'
@@ -17,6 +17,8 @@ import { updateText } from './write-object.ts'
 
 export interface Binder {
   locations: VolumeLocations | undefined
+  /** `syncPolicy.disposable`. */
+  isDisposable: boolean
   waiting: Omit<Waiting, 'timeoutMs'>
   onBound(service: string, node: string): Promise<void>
 }
@@ -62,7 +64,7 @@ export const creationRank = (declared: JsonMap): number => {
 }
 
 export interface Placer {
-  /** Waits for the node of a service that this apply has just started on one of the volumes. */
+  /** Waits for the node of a service that this apply has just started on one of the volumes, or that is a partner. */
   place(declared: JsonMap, live: LiveObject | undefined): Promise<Placement>
   /** The write that must precede the service's update, if it needs one. */
   prepare(live: LiveObject, placement: Placement, version: number | null): Promise<BindOutcome>
@@ -76,7 +78,12 @@ const startWaitMs = 60_000
 const pollMs = 250
 
 /** Places the services of one apply of one release. */
-export const createPlacer = (context: RecordsContext, { objects, tasks }: Observation, binder: Binder | undefined): Placer => {
+export const createPlacer = (
+  context: RecordsContext,
+  { objects, tasks }: Observation,
+  services: readonly JsonMap[],
+  binder: Binder | undefined,
+): Placer => {
   const { lastRuns = [], nodes = unread('the nodes were not listed') } = binder?.locations ?? {}
   const facts = {
     lastRuns: [...lastRuns],
@@ -111,17 +118,29 @@ export const createPlacer = (context: RecordsContext, { objects, tasks }: Observ
     }
   }
 
+  /** A reader counts like a job: it decides the node only if no server has written to the volume. */
   const noteNode = ({ ID, Spec }: LiveObject, node: string): void => {
-    facts.lastRuns.push(...writersOf(Spec).map((one) => ({ ...one, serviceId: ID, nodeIds: [node] })))
+    for (const mount of reusableMountsOf(Spec))
+      facts.lastRuns.push({ ...writerOf(Spec, mount), ...(!mount.isWritable && { isTask: true }), serviceId: ID, nodeIds: [node] })
+  }
+
+  const place = async (declared: JsonMap, live: LiveObject | undefined): Promise<Placement> => {
+    const known = placementOf(declared, live, facts)
+    const followsVolumes = live === undefined && known.node !== undefined
+    if (!known.bindsAtStart && !followsVolumes) return known
+    const volumes = localVolumesOf(declared)
+    const partners = partnersOf(declared, services)
+    const isPartner = (other: JsonMap): boolean => partners.some((one) => nameIn(one) === nameIn(other))
+    await settle((other) => isPartner(other) || writersOf(other).some(({ volume }) => volumes.includes(volume)))
+    const placement = placementOf(declared, live, facts)
+    const node = placement.bindsAtStart && placement.refusal === undefined ? nodeOfPartners(declared, partners, facts) : undefined
+    return node === undefined ? placement : { node }
   }
 
   return {
     async place(declared, live) {
-      const placement = placementOf(declared, live, facts)
-      if (!placement.bindsAtStart) return placement
-      const volumes = localVolumesOf(declared)
-      await settle((other) => writersOf(other).some(({ volume }) => volumes.includes(volume)))
-      return placementOf(declared, live, facts)
+      const placement = await place(declared, live)
+      return binder === undefined || binder.isDisposable ? { ...placement, refusal: undefined } : placement
     },
     async prepare(live, { bindFirst }, version) {
       const isNeeded = (bindFirst !== undefined || overlapsItself(live.Spec)) && restartOf(live.Spec) !== 'job'

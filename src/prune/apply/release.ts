@@ -5,6 +5,7 @@
 import { adopts, needsApproval } from '../../model/prune/adoption.ts'
 import { isWriting } from '../../model/prune/diff/plan.ts'
 import type { OldVolumes } from '../../model/prune/diff/volumes.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
 import { retriesPull, withRepairs, type Repairs } from '../../model/prune/repair.ts'
 import type { DroppedServices } from '../../model/prune/swarm/dropped.ts'
@@ -146,7 +147,7 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
         situation: { ...situation, plan, repairs },
         images,
         dropped,
-        placer: createPlacer(context, observation, input.binder),
+        placer: createPlacer(context, observation, objects.services as unknown as JsonMap[], input.binder),
         writing,
         exactly: input.approved !== null,
         report,

@@ -114,6 +114,8 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
 
 const createService = async ({ images, placer }: Writing, target: Target, declared: JsonMap): Promise<ObjectOutcome> => {
   const placement = await placer.place(declared, undefined)
+  // The plan could not know where this apply would start the other services.
+  if (placement.refusal !== undefined) return { kind: 'failed', error: placement.refusal.text }
   const { spec, registryAuth } = await images.request(declared as NamedSpec)
   const outcome = await makeObject(target, asWritten(spec as JsonMap, declared, placement.node) as NamedSpec, registryAuth)
   if (outcome.kind === 'done') await placer.written({ ID: outcome.id, Spec: declared }, placement)

@@ -20,10 +20,10 @@ export interface WavesInput
   commit: string
   /** In the order in which they are applied. */
   parts: readonly PlannedPart[]
-  policy: Pick<SyncPolicy, 'historyMax' | 'timeoutMs' | 'wait'>
+  policy: Pick<SyncPolicy, 'historyMax' | 'timeoutMs' | 'wait' | 'disposable'>
   /** Applies exactly the planned changes, or nothing. */
   exactly: boolean
-  binder: Omit<Binder, 'waiting'>
+  binder: Omit<Binder, 'waiting' | 'isDisposable'>
   history: RolloutHistory
   /** Receives the names of the releases that pass a barrier. */
   passed: Set<string>
@@ -172,7 +172,7 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
       error = `wave ${wave[0]?.entry.wave ?? index} was not started: ${why}`
       break
     }
-    await applyWave(context, { ...input, binder: { ...input.binder, waiting } }, wave, progress)
+    await applyWave(context, { ...input, binder: { ...input.binder, waiting, isDisposable: policy.disposable === true } }, wave, progress)
     if (progress.failures.length > 0) break
   }
   if (error === null && progress.failures.length === 0 && policy.wait && progress.wrote) {

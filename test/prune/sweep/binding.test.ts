@@ -126,6 +126,15 @@ describe('a binding', { timeout: 120_000 }, () => {
     expect(written(specs).map(([, node]) => node)).toEqual([2, 2])
   })
 
+  it('follows a constraint that was swapped by hand', async () => {
+    const w = await deployed()
+    w.fake.change('service', 'pg_db', ({ TaskTemplate: { Placement } }) => Placement.Constraints.fill('node.id==node3'))
+    await w.runOn('pg_db', 3)
+    w.commit({ db: next })
+    await w.pass()
+    expect([w.bound(), await w.shown()]).toMatchObject([3, { sync: 'synced', drift: 'none' }])
+  })
+
   it('is made where a stopped service last ran', async () => {
     const w = await deployed()
     w.commit({ db: atZero })
@@ -208,6 +217,40 @@ describe('a new service on a volume', { timeout: 120_000 }, () => {
   it('joins the first writer of the same commit', async () => {
     const w = await deployed({ services: { a: { ...backup, volumes: ['data:/data:ro'] }, b: atZero, db, z: backup } })
     expect(['a', 'b', 'db', 'z'].map((key) => w.bound(`pg_${key}`))).toEqual([2, 2, 2, 2])
+  })
+
+  const push = (w, services) => {
+    w.repo.commit({ 'pg.yml': JSON.stringify({ services, volumes: { data: { name: 'pg_data' }, files: {}, certs: {} } }) })
+    return w.pass()
+  }
+  const mounting = (volumes, service = web) => ({ ...service, volumes: volumes.map((one) => one.replace(/^\w+/, '$&:/$&')) })
+
+  it.each([
+    ['a backup of old and new data', { app: mounting(['files']), backup: mounting(['data:ro', 'files:ro']) }, 2],
+    ['a reader of two new volumes', { acme: mounting(['certs']), app: mounting(['files']), proxy: mounting(['certs:ro', 'files:ro']) }, 3],
+    ['a reader that fits one node', { app: mounting(['files']), proxy: mounting(['files:ro'], pinned('node.labels.Disk == ssd')) }, 2],
+    ['nothing', { app: mounting(['files']) }, 1],
+  ])('gets the node of the services that %s links it to', async (_, services, node) => {
+    const w = await deployed()
+    w.fake.tasks.set('pg_acme', [{ node: 3 }])
+    await push(w, { db, ...services })
+    expect([w.bound('pg_app'), (await w.shown()).error]).toEqual([node, null])
+  })
+
+  it('joins a reader that the same commit gave the volume first', async () => {
+    const w = await deployed({ services: { db, a: web, b: web } })
+    w.fake.tasks.set('pg_a', [{ node: 3 }])
+    await push(w, { db, a: mounting(['files:ro']), b: mounting(['files']) })
+    expect(w.bound('pg_b')).toBe(3)
+  })
+
+  it.each([
+    [false, undefined, mentions('pg_backup', 'on several nodes')],
+    [true, 1, null],
+  ])('is not created if the same commit splits its volumes, unless disposable (%s)', async (disposable, replicas, error) => {
+    const w = await deployed({ policy: { prune: true, disposable } })
+    await push(w, { db, app: mounting(['files'], pinned('node.role == manager')), backup: mounting(['data:ro', 'files:ro']) })
+    expect([w.replicas('pg_backup'), (await w.shown()).error]).toEqual([replicas, error])
   })
 
   it('is not bound to a node that rejected its task', async () => {

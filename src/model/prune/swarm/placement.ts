@@ -26,7 +26,7 @@ export interface Placement {
   /** No node is known, so it is bound wherever it starts. */
   bindsAtStart?: true
   /** Why the service must not be written. `isNew`: it has no data of its own yet. */
-  refusal?: { text: string; isNew: boolean }
+  refusal?: { text: string; isNew: boolean } | undefined
 }
 
 type Facts = SwarmServices & VolumeLocations
@@ -105,6 +105,26 @@ export const placementOf = (declared: JsonMap, live: LiveObject | undefined, fac
   const excluded = isSameConstraints ? null : whyExcluded(declared, node, facts)
   if (excluded === null) return { node, bindFirst }
   return { node: isNew ? undefined : node, bindFirst, refusal: { text: `the placement constraints of service ${name} ${excluded}`, isNew } }
+}
+
+/** The other services that need the same node as this one, because a chain of local volumes links them. */
+export const partnersOf = (declared: JsonMap, services: readonly JsonMap[]): JsonMap[] => {
+  const others = services.filter((one) => staysWithData(one) && nameIn(one) !== nameIn(declared))
+  const linked = new Set([declared])
+  for (const one of linked) {
+    const volumes = localVolumesOf(one)
+    for (const other of others) if (localVolumesOf(other).some((volume) => volumes.includes(volume))) linked.add(other)
+  }
+  return [...linked].slice(1)
+}
+
+/** The node for a service without data, if the data and the constraints of its partners leave only one. */
+export const nodeOfPartners = (declared: JsonMap, partners: readonly JsonMap[], facts: Facts): string | undefined => {
+  if (partners.length === 0) return undefined
+  const withData = volumeNodes(partners.flatMap(localVolumesOf), facts)
+  const admitted = nodesIn(facts).filter((node) => [declared, ...partners].every((one) => admittedNodes(one, [node]).length > 0))
+  const fitting = admitted.filter(({ id }) => withData.length === 0 || withData.includes(id))
+  return fitting.length === 1 ? fitting[0]?.id : undefined
 }
 
 /** Why a bound service cannot run, with both ways out; null while its node accepts tasks. */
