@@ -257,13 +257,13 @@ const isBackendConfig = (path: Path): boolean => path[0] === 'backends' && path.
 /** Compose keys whose numbers are commonly written with extra zeros. */
 const numericKeys: ReadonlySet<unknown> = new Set(['mode', 'max_failure_ratio'])
 
-/** Replaces a parsed number or boolean with its source text where `scalars` says so. A lone "." is a number in YAML 1.1, but not to Docker. */
+/** Replaces a parsed number or boolean with its source text where `scalars` says so. "." and "e3" are numbers in YAML 1.1, but not to Docker. */
 const keepText = (node: Scalar, scalars: Scalars): void => {
   const { value, source = '' } = node
   const isWord = typeof value === 'boolean' && !/^(?:true|false)$/i.test(source)
-  const isPunctuation = typeof value === 'number' && /^[-+._]+$/.test(source)
+  const hasNoDigits = typeof value === 'number' && /^(?:[-+._]+|e[-+]?\d+)$/i.test(source)
   const isVerbatim = (scalars === 'verbatim' || scalars === 'settings') && (typeof value === 'number' || typeof value === 'boolean')
-  if (isVerbatim || isPunctuation || (isWord && (scalars === 'compose' || scalars === 'chart'))) node.value = source
+  if (isVerbatim || hasNoDigits || (isWord && (scalars === 'compose' || scalars === 'chart'))) node.value = source
 }
 
 const walkPair = (pair: Pair, path: Path, seen: Set<string>, to: Walk): void => {

@@ -8,7 +8,6 @@ export interface JsonMap {
 /** The mapping keys and list indexes from the root of a document to a value. */
 export type Path = readonly (string | number)[]
 
-/** A parsed file with the source positions of its values. */
 /** An unquoted number whose text changes when it is parsed, as `1.30` does. */
 export interface RewrittenNumber {
   spot: Spot
@@ -17,6 +16,7 @@ export interface RewrittenNumber {
   deployed: string
 }
 
+/** A parsed file with the source positions of its values. */
 export interface Document {
   readonly rewritten?: readonly RewrittenNumber[]
   readonly file: string

@@ -38,8 +38,8 @@ export interface DriftInput {
   /** The current revision's manifest; null if it has another format. */
   manifest: Manifest | null
   observed: Observed
-  /** The ids of the objects that git dropped and that wait for their prune. They are no drift. */
-  pruned?: readonly string[]
+  /** The ids of the objects that git dropped and that wait for their prune, or that it declares again. They are no drift. */
+  expected?: readonly string[]
   /** Makes a live service and its recorded spec comparable, by masking the live secrets as the manifest does. */
   comparable: (service: string, seen: JsonMap, recorded: JsonMap) => { seen: JsonMap; recorded: JsonMap }
   networkName: (id: string) => string
@@ -102,7 +102,7 @@ const driftOfKind = (kind: ListedKind, liveEntries: readonly LiveEntry[], input:
   const unexpected = liveEntries
     .filter((one) => !isSuperseded(declared, kind, one.name))
     .filter((one) => !names.has(one.name) && (one.labels[uidLabel] === input.uid || one.labels[namespaceLabel] === input.release))
-    .filter((one) => !isForRollback(one) && !input.pruned?.includes(one.id))
+    .filter((one) => !isForRollback(one) && !input.expected?.includes(one.id))
     .map((one) =>
       entry(
         one.name,

@@ -1,5 +1,5 @@
 /** Compares one release with the observed state: what an apply would do, and its sync, drift and health. It makes no calls. */
-import { isWriting, type ReleasePlan } from '../../model/prune/diff/plan.ts'
+import { isWriting, type PlanEntry, type ReleasePlan } from '../../model/prune/diff/plan.ts'
 import { driftOf, noDrift, type Drift } from '../../model/prune/drift.ts'
 import { healthOf, type ReleaseHealth } from '../../model/prune/health.ts'
 import { asDeclared, digestless, readManifest } from '../../model/prune/manifest.ts'
@@ -80,13 +80,15 @@ const driftIn = ({ records, current, newest, observed, plan }: Situation, observ
   if (current === null || newest.number !== current.number)
     return { ...noDrift, state: 'unknown', unknown: [`the deployment of revision ${newest.number} started but has not finished`] }
   const ownKey = current.key.publicKey === input.signer.publicKey
+  const isExpected = ({ action, isAdoptedSecret }: PlanEntry): boolean =>
+    action === 'delete' ? input.pruneResources === true && !isAdoptedSecret : action === 'update' || action === 'unchanged'
   return driftOf({
     release: records.release,
     uid: records.uid,
     claims: declaredBy(current),
     manifest: readManifest(current.body.manifest),
     observed,
-    pruned: plan.entries.flatMap((one) => (input.pruneResources && one.action === 'delete' && !one.isAdoptedSecret ? (one.id ?? []) : [])),
+    expected: plan.entries.filter(isExpected).flatMap(({ id }) => id ?? []),
     networkName: observation.releases.networkName,
     comparable: (service, spec, recorded) => {
       const seen = asDeclared(spec, records.release, service, input.signer.digest)

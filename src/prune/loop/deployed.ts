@@ -4,10 +4,11 @@ import { labelOf, nameIn, type LiveObject } from '../../model/prune/diff/observe
 import type { ReleasePlan } from '../../model/prune/diff/plan.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import type { VolumeOwners } from '../../model/prune/swarm/allow.ts'
-import { staysWithData } from '../../model/prune/swarm/binding.ts'
+import { localDataOf, staysWithData } from '../../model/prune/swarm/binding.ts'
 import { constraintsKey } from '../../model/prune/swarm/constraints.ts'
 import type { Dropped, DroppedServices } from '../../model/prune/swarm/dropped.ts'
 import { createdLabel } from '../../model/prune/swarm/stamp.ts'
+import { reusableMountsOf, writableMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
 import { mountsOf } from '../../model/prune/sweep/node-volumes.ts'
 import { anonymousVolumesOf } from '../../model/prune/sweep/specs.ts'
 import type { UnitObject } from '../../model/prune/sweep/unit.ts'
@@ -39,16 +40,27 @@ export const deployedVolumes = (snapshot: Snapshot): Volumes => {
 /** Whether a restart could cost the service its data. */
 const mayLoseData = (spec: JsonMap): boolean => anonymousVolumesOf(spec).length > 0 || (staysWithData(spec) && constraintsKey(spec) === '')
 
+/** The volumes that the service writes to and that no declared service mounts, unless their data is disposable. */
+const volumesLeftBy = ({ Spec }: LiveObject, declared: readonly JsonMap[]): string[] => {
+  const mounted = declared.flatMap(reusableMountsOf).map(({ name }) => name)
+  return localDataOf(Spec) === 'disposable' ? [] : writableMountsOf(Spec).flatMap(({ name }) => (mounted.includes(name) ? [] : [name]))
+}
+
 interface DroppedInput {
   policy: SyncPolicy
   plans: readonly ReleasePlan[]
+  /** The services of all the application's releases. */
+  declared: readonly JsonMap[]
   orphaned: readonly ReleaseRecords[]
   /** Whether a hold or a freeze blocks the deletion of these objects of the release. */
   isBlocked: (release: string, members: readonly UnitObject[], volumeNames: readonly string[]) => boolean
 }
 
 /** The services of an application's dropped releases and those that its plans no longer declare. */
-export const droppedServices = ({ observation }: Snapshot, { policy, plans, orphaned, isBlocked }: DroppedInput): DroppedServices => {
+export const droppedServices = (
+  { observation }: Snapshot,
+  { policy, plans, declared, orphaned, isBlocked }: DroppedInput,
+): DroppedServices => {
   const { services, secrets } = observation.objects
   const liveOf = (members: readonly UnitObject[], listed: typeof services): LiveObject[] =>
     listed.ok ? listed.list.filter(({ ID, Spec }) => members.some(({ id, name }) => name === nameIn(Spec) && ID === (id || ID))) : []
@@ -85,12 +97,17 @@ export const droppedServices = ({ observation }: Snapshot, { policy, plans, orph
     const pruned = isPruned(unit) ? when : 'never'
     const isKept = live.some(({ Spec }) => keptByLabel('service', Spec) !== null) || isBlocked(release, members, volumes)
     const isRoutine = pruned === 'after-apply' && isAlone && !unit.needsApproval && !isKept
-    for (const { Spec } of live)
-      dropped.set(nameIn(Spec), {
+    for (const service of live) {
+      // The port of a renamed release would lead to its empty database, whichever of its services has the volume.
+      const writers = unit.isWhole ? live : [service]
+      const leftVolumes = policy.disposable ? [] : [...new Set(writers.flatMap((one) => volumesLeftBy(one, declared)))]
+      dropped.set(nameIn(service.Spec), {
         pruned,
         ...(unit.isWhole && { release }),
-        yieldsPorts: isRoutine && !mayLoseData(Spec),
+        leftVolumes,
+        yieldsPorts: isRoutine && leftVolumes.length === 0 && !mayLoseData(service.Spec),
       })
+    }
   }
   return dropped
 }

@@ -7,6 +7,7 @@ import { networksToCreate } from '../../model/prune/diff/plan.ts'
 import { applicationPlanHash } from '../../model/prune/diff/plan-hash.ts'
 import { planText } from '../../model/prune/diff/plan-text.ts'
 import type { OldVolumes } from '../../model/prune/diff/volumes.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import { healthReason, worst } from '../../model/prune/health.ts'
 import { newPitfalls } from '../../model/prune/pitfalls.ts'
@@ -221,6 +222,7 @@ export const planApplication = (
   const dropped = droppedServices(snapshot, {
     policy: application.syncPolicy,
     plans: drafts.map(({ planned }) => planned.plan),
+    declared: drafts.flatMap(({ objects }) => objects.services as unknown as JsonMap[]),
     orphaned: orphaned.filter(({ release }) => !others.some((one) => one.release === release)),
     isBlocked: (release, members, volumeNames) =>
       obstacles === undefined || obstacleTo({ clusterId, release }, { members, volumeNames, createdAt: 0 }, obstacles) !== null,

@@ -156,7 +156,7 @@ describe('a setting that Docker deploys differently', { timeout: 120_000 }, () =
     [stack('environment: {V: 1.30}'), mentions('"1.30"', '"1.3"')],
     [stack('environment: {<<: *env}', 'x-env: &env {V: 0123}'), mentions('"0123"', '"83"')],
     [stack('environment: {PASSWORD: 0123}'), expect.stringMatching(/^(?!.*(0123|"83")).*PASSWORD/)],
-    [stack('environment: {V: "1.30", W: 1.5}'), null],
+    [stack('environment: {V: "1.30", W: 1.5, COMMIT: e1234567}'), null],
   ])('is refused where it is new: %j', async (text, error) => {
     const w = await world({ app: v1 })
     w.write(text)
@@ -186,7 +186,7 @@ describe('a renamed service that publishes a port', { timeout: 120_000 }, () => 
     expect([w.ports('shop_app'), w.ports('shop_web'), await w.shown()]).toMatchObject([[], [80], { drift: 'none', error: null }])
     expect(await w.planText()).toContain('no longer declared; prune deletes it')
     await w.push({ app: web })
-    expect([w.ports('shop_app'), w.ports('shop_web')]).toEqual([[80], []])
+    expect([w.ports('shop_app'), w.ports('shop_web'), await w.count('drifted')]).toEqual([[80], [], 0])
     await w.pass(5)
     expect(w.service('shop_web')).toBeUndefined()
   })
@@ -216,6 +216,25 @@ describe('a renamed service that publishes a port', { timeout: 120_000 }, () => 
     await w.pass()
     await w.apply()
     expect(w.ports('shop_app')).toEqual(ports)
+  })
+
+  const db = { ...v1, volumes: ['data:/data'] }
+  const cache = { ...db, deploy: { labels: { 'leasehold-local-data': 'disposable' } } }
+
+  it.each([
+    ['release', 'its database', { app: web, db }, { app: web, db }, [80]],
+    ['release', 'only a cache', { app: web, cache }, { app: web, cache }, []],
+    ['service', 'its volume', { app: { ...web, ...db } }, { web: { ...web, volumes: ['files:/data'] } }, [80]],
+    ['service', "only another service's volume", { app: web, db }, { web }, []],
+  ])('keeps the port from empty data: a renamed %s that loses %s', async (renamed, _, before, services, ports) => {
+    const volumes = { data: {}, files: {} }
+    const w = await world(JSON.stringify({ services: before, volumes }), pruning)
+    if (renamed === 'release') w.repo.commit({ 'shop.releases.yaml': releaseFile({ store: { compose: 'shop.yml' } }) })
+    await w.push(services, { volumes })
+    expect([w.ports('shop_app'), (await w.shown()).error]).toEqual([
+      ports,
+      ports.length > 0 ? mentions('already published', 'the data in shop_data') : null,
+    ])
   })
 })
 

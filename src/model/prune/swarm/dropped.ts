@@ -5,7 +5,9 @@ export interface Dropped {
   pruned: 'before-apply' | 'after-apply' | 'never'
   /** Its release, if all of that was dropped. */
   release?: string
-  /** Prune will delete it without a person, and a restart costs it no data, so a successor may take its ports. */
+  /** The volumes of the service, or of its dropped release, that no declared service mounts. */
+  leftVolumes?: readonly string[]
+  /** Prune will delete it without a person, and neither a restart nor its replacement costs data, so a successor may take its ports. */
   yieldsPorts?: boolean
 }
 

@@ -104,7 +104,10 @@ export const portRefusals = ({ writes, swarm: { services, networks }, dropped }:
   const holders = portHolders(services.list.filter((one) => !givesWay(one)))
   const lacksIngress = networks.ok && !networks.list.some((one) => one['Ingress'] === true)
   const remedy = ({ holder, port }: PortClash): string => {
-    if (dropped.has(holder)) return `${removalAdvice([holder], dropped)}, or use another port`
+    const left = dropped.get(holder)?.leftVolumes ?? []
+    const loss =
+      left.length > 0 ? `; no declared service mounts the data in ${left.join(', ')}, so first set "name:" on any renamed volume` : ''
+    if (dropped.has(holder)) return `${removalAdvice([holder], dropped)}, or use another port${loss}`
     const written = writes.flat().find((one) => one.Name === holder)
     const isReleased = written !== undefined && !written.EndpointSpec.Ports?.some((one) => portText(one) === port)
     return isReleased ? `remove the port from ${holder} in an earlier commit` : `use another port, or remove it from ${holder}`
