@@ -4,7 +4,7 @@
  */
 import { format } from 'oxfmt'
 import style from '../.oxfmtrc.json' with { type: 'json' }
-import { costs, machine, machineSort, row, usageReport } from '../src/api/routes/costs.ts'
+import { costs, machine, machineSort, row, unverifiedResource, usageReport } from '../src/api/routes/costs.ts'
 import { Host } from '../src/api/routes/hosts.ts'
 import { keeping } from '../src/api/routes/keeping.ts'
 import { target, testResult } from '../src/api/routes/notifications.ts'
@@ -16,7 +16,7 @@ import * as audit from '../src/api/schemas/audit.ts'
 import { machineKind, running, sums, total } from '../src/api/schemas/cost.ts'
 import { Forecast } from '../src/api/schemas/forecast.ts'
 import { Installation, Key, Stop } from '../src/api/schemas/installation.ts'
-import { closed } from '../src/api/schemas/kinds.ts'
+import { closed, shownStatus } from '../src/api/schemas/kinds.ts'
 import { Access, accessAnswer, capped, Cleanup, Lease, Machine } from '../src/api/schemas/leases.ts'
 import { Plan, PlannedRemoval } from '../src/api/schemas/plans.ts'
 import { Rollout } from '../src/api/schemas/prune-application.ts'
@@ -68,13 +68,14 @@ export const generated: Files = {
     RunningTotal: running,
     Costs: costs,
     MachineView: machine,
+    UnverifiedView: unverifiedResource,
     CapView: at(status.Status, 'caps'),
     UsageRow: row,
     UsageView: usageReport,
   },
   './dashboard.ts': { Role: at(session, 'role'), SessionView: session, ActivityView: hour },
   './fleets.ts': { FleetView: views.Fleet, FleetBoxView: views.FleetBox },
-  './forecast.ts': { ForecastEndView: at(Forecast, 'ends'), ForecastView: Forecast },
+  './forecast.ts': { ShownStatus: shownStatus, ForecastEndView: at(Forecast, 'ends'), ForecastView: Forecast },
   './hosts.ts': { HostView: Host },
   './installation.ts': { StopView: Stop, KeyView: Key, InstallationView: Installation },
   './keeping.ts': { SignView: at(keeping, 'signs'), KeepingView: keeping },

@@ -11,7 +11,7 @@ import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, keyValue, withConnection, withJson } from './support/options.ts'
 import { readSetupFile, withSetupFile } from './settings/setup-file.ts'
-import { relative } from './output/text.ts'
+import { relative, toneStyles } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   defineAdd(command.command('add'), cli)
@@ -42,6 +42,11 @@ export const define = (command: Command, cli: Cli): void => {
         { title: 'DEFAULT', cell: (one) => (one.isDefault ? 'default' : '') },
         { title: 'CREATED', cell: (one) => relative(one.createdAt, now) },
         { title: 'DRAINING SINCE', cell: (one) => relative(one.deletedAt, now) },
+        {
+          title: 'STATE',
+          cell: ({ status }) => [status?.text, status?.why].filter(Boolean).join(': '),
+          style: ({ status }) => (status ? toneStyles[status.tone] : null),
+        },
       ],
       'no backends',
     )

@@ -7,7 +7,7 @@ import { briefDuration } from '../lib/duration.ts'
 import { machineKinds } from '../model/cost.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
 import { directLimitText, type DirectMachineView } from '../model/direct/machines.ts'
-import type { BackendView, Costs, FindingView, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
+import type { BackendView, Costs, MachineKind, MachineSort, MachineView, UnverifiedView } from '../model/wire/index.ts'
 import { rehearsalChecks } from './backend-test/rehearsal/unfinished.ts'
 import { keepClaims } from './leasing/claim-keeper.ts'
 import { hourlyCell, runningText } from './output/cost-text.ts'
@@ -49,6 +49,7 @@ const parseKind = (text: string): MachineKind => {
 interface Page {
   machines: MachineView[]
   untracked?: number
+  unverified?: UnverifiedView[]
   warnings?: string[]
 }
 
@@ -79,15 +80,8 @@ const checkBackend = async (client: Client, name: string, project: string | unde
   if (!names.includes(name)) throw usageError(`--backend: no backend "${name}"; available: ${names.join(', ') || 'none'}`)
 }
 
-const mostFindings = 500
-
 /** What may be running although the list has no row for it. Each part names the command that lists it. */
-const leftOut = async (
-  cli: Cli,
-  session: Session,
-  { machines: listed, untracked }: Page,
-  { project, backend }: Options,
-): Promise<string[]> => {
+const leftOut = (cli: Cli, session: Session, { unverified = [], untracked }: Page, { backend }: Options): string[] => {
   const { claims } = keepClaims(cli, session).store.list()
   const ofOtherMode = claims.filter((claim) => isDirectClaim(claim) !== (session.direct !== undefined)).length
   if (session.direct)
@@ -95,12 +89,8 @@ const leftOut = async (
       ...(ofOtherMode === 0 ? [] : [`${counted(ofOtherMode, 'lease')} of a coordinator ("leasehold machines --url URL")`]),
       directLimitText,
     ]
-  const query = { state: 'open', code: untracked ? 'contradiction' : 'contradiction,untracked', project, limit: mostFindings }
-  const { findings } = await session.client.get<{ findings: FindingView[] }>('/v1/findings', { query })
-  const isListed = (key: string): boolean => listed.some(({ location, cloudID }) => key.endsWith(`/${location}/${cloudID}`))
-  const targets = findings.filter((one) => one.backend === (backend ?? one.backend)).map(({ target }) => target)
-  const unowned = new Set(targets.filter(({ type, id }) => type === 'resource' && !isListed(id)).map(({ id }) => id)).size
-  const atLeast = findings.length === mostFindings ? 'at least ' : ''
+  const unowned = unverified.filter((one) => one.backend === (backend ?? one.backend)).length
+  const atLeast = unverified.length === pageSize ? 'at least ' : ''
   return [
     ...(unowned === 0 ? [] : [`${atLeast}${counted(unowned, 'resource')} of unverified ownership ("leasehold findings")`]),
     ...(untracked ? [`${untrackedCountText(untracked)} ("leasehold sweep --dry-run")`] : []),
@@ -111,7 +101,7 @@ const leftOut = async (
 const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<Row>[] => [
   { title: 'NAME', cell: (one) => one.name },
   ...(machines.some(({ name, title }) => title !== name) ? [{ title: 'CREATED AS', cell: (one: MachineView) => one.title }] : []),
-  { title: 'KIND', cell: (one) => (one.expired ? 'expired' : machineKinds[one.kind]) },
+  { title: 'KIND', cell: (one) => (one.expired ? 'expired' : (one.status?.text ?? machineKinds[one.kind])) },
   { title: 'OWNER', cell: (one) => one.ownerName ?? one.owner },
   ...(machines.some(({ project }) => project !== 'default') ? [{ title: 'PROJECT', cell: (one: MachineView) => one.project }] : []),
   { title: 'BACKEND', cell: (one) => one.backend },
@@ -125,7 +115,7 @@ export const define = (command: Command, cli: Cli): void => {
     .description(
       'List every machine, also those that are stopped or without a live lease. "leasehold explain" shows when one will be deleted.',
     )
-    .addOption(new Option('--kind <kind>', 'filter by kind; the words in the KIND column work too').choices(kinds).argParser(parseKind))
+    .addOption(new Option('--kind <kind>', 'filter by kind; words such as "orphaned" work too').choices(kinds).argParser(parseKind))
     .option('--owner <name>', 'filter by owner')
     .option('--project <project>', 'filter by project')
     .option('--backend <backend>', 'filter by backend')
@@ -146,8 +136,7 @@ export const define = (command: Command, cli: Cli): void => {
     const machines = markExpired(await withOwnForecasts(session, listed, (text) => cli.warn(text)), recorded)
     if (options.backend !== undefined && machines.length === 0) await checkBackend(client, options.backend, options.project)
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
-    const missing =
-      flags.json || options.kind || options.owner || options.search ? [] : await leftOut(cli, session, { ...page, machines }, options)
+    const missing = flags.json || options.kind || options.owner || options.search ? [] : leftOut(cli, session, page, options)
     const none = isFiltered ? 'no running machine matches' : 'this list has no running machines'
     cli.list(flags, machines, columnsOf(machines, cli.io.now()), none)
     if (!flags.json && machines.length > 0) {

@@ -15,7 +15,7 @@ export const define = (command: Command, cli: Cli): void => {
     .argument('[id]', 'plan ID, or a prefix of its hash')
     .option('--backend <backend>', 'filter by backend')
     .option('--project <project>', 'filter by project')
-    .option('--state <state>', 'filter by state: waiting, approved, begun or dropped')
+    .option('--state <state>', 'filter by state: waiting, approved, begun (finished or not) or dropped (cancelled, outdated or skipped)')
     .option('--limit <n>', 'maximum number of rows (default 100)', wholeNumber(1, 500))
   defineApprove(
     command.command('approve').summary('Approve a plan').description('Approve the deletions that a plan lists, and no others.'),
@@ -67,7 +67,7 @@ export const define = (command: Command, cli: Cli): void => {
       plans,
       [
         { title: 'ID', cell: (one) => shortPlanId(one.id) },
-        { title: 'STATE', cell: (one) => one.state },
+        { title: 'STATE', cell: (one) => one.status?.text ?? one.state },
         { title: 'BACKEND', cell: (one) => `${one.project}/${one.backend}` },
         { title: 'REMOVALS', cell: (one) => one.removals.length, align: 'right' },
         { title: 'DROPPED', cell: (one) => one.dropped.length, align: 'right' },

@@ -70,6 +70,19 @@ export const sumByCurrency = (parts: readonly { currency: string | null; micros:
     )
     .toSorted((a, b) => a.currency.localeCompare(b.currency))
 
+/**
+ * The most expensive first, and items without a price last. Currencies are never compared: each is ranked by itself, and they are taken in
+ * turn. Equal items keep their order.
+ */
+export const byCost = <T>(items: readonly T[], sumsOf: (item: T) => readonly Money[]): T[] => {
+  const sums = items.flatMap((item) => sumsOf(item).map((sum) => ({ ...sum, item })))
+  const ranked = [...Map.groupBy(sums, ({ currency }) => currency).values()].flatMap((some) =>
+    some.toSorted((a, b) => b.amount - a.amount).map((sum, rank) => ({ ...sum, rank })),
+  )
+  const priced = ranked.toSorted((a, b) => a.rank - b.rank || a.currency.localeCompare(b.currency)).map(({ item }) => item)
+  return [...new Set([...priced, ...items])]
+}
+
 /** Machine time of one owner at one hourly price. */
 export interface PricedTime {
   project: string

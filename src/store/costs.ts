@@ -52,12 +52,21 @@ export interface HourlySum {
   micros: number
 }
 
-export const orphanSums = async ({ db }: Session, project: string | null): Promise<HourlySum[]> => {
-  const query = sql<HourlySum>`select a.price_currency as currency, count(*) as count, cast(coalesce(sum(a.price_micros), 0) as bigint) as micros
+export const orphanSums = async ({ db }: Session, project: string | null): Promise<(HourlySum & { dismissed: number })[]> => {
+  const query = sql<HourlySum & { dismissed: number }>`select a.price_currency as currency,
+      case when f.dismissed_at is null then 0 else 1 end as dismissed, count(*) as count, cast(coalesce(sum(a.price_micros), 0) as bigint) as micros
     from findings f left join attempts a on a.id = f.attempt_id and f.has_machine = 1
-    where f.state = 'open' and f.code in ('orphan', 'protected') and f.dismissed_at is null and ${inProject('f', project)}
-    group by a.price_currency`
+    where f.state = 'open' and f.code in ('orphan', 'protected') and ${inProject('f', project)}
+    group by 1, 2`
   return (await query.execute(db)).rows
+}
+
+/** Those of these resource keys whose orphan finding is open, but dismissed. */
+export const dismissedOrphans = async (session: Session, targets: readonly string[]): Promise<string[]> => {
+  if (targets.length === 0) return []
+  const query = sql<{ target_id: string }>`select target_id from findings where state = 'open' and code in ('orphan', 'protected')
+    and target_type = 'resource' and target_id in ${among(session, targets)} and dismissed_at is not null`
+  return (await query.execute(session.db)).rows.map((row) => row.target_id)
 }
 
 /** Ends the charge of an attempt's machine. @param at null: the machine has reappeared */

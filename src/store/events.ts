@@ -4,7 +4,7 @@
  */
 import { sql } from 'kysely'
 import { insertEach, rowsIn } from './bulk.ts'
-import type { Store, Tx } from './store.ts'
+import type { Session, Store, Tx } from './store.ts'
 import type { EventRow, EventTargetRow, NewEvent } from './event-rows.ts'
 
 /** "leaseevt" in ASCII, for PostgreSQL's advisory lock: one publisher at a time. */
@@ -56,7 +56,27 @@ export interface EventFilter {
   limit: number
   /** An id or a name of a target; owners that no longer exist included. */
   target: string | null
+  /** The ids of further targets. */
+  aliases?: readonly string[]
   codes?: readonly string[]
+}
+
+/** The targets under which events name the resource with this cloud id: its box and lease, or the key of an open finding. */
+export const aliasesOf = async ({ db }: Session, nativeId: string): Promise<string[]> => {
+  const boxes = await db
+    .selectFrom('attempts')
+    .innerJoin('instances', (join) =>
+      join.onRef('instances.id', '=', 'attempts.instance_id').onRef('instances.attempt_id', '=', 'attempts.id'),
+    )
+    .select(['instances.id', 'instances.lease_id'])
+    .where('attempts.native_id', '=', nativeId)
+    .limit(20)
+    .execute()
+  const suffix = `%/${nativeId.replace(/[!%_]/g, '!$&')}`
+  const open = sql<{ target_id: string }>`select target_id from findings
+    where state = 'open' and target_type = 'resource' and target_id like ${suffix} escape '!' limit 20`
+  const { rows } = await open.execute(db)
+  return [...boxes.flatMap(({ id, lease_id: lease }) => (lease === null ? [id] : [id, lease])), ...rows.map((row) => row.target_id)]
 }
 
 export const readEvents = async (store: Store, filter: EventFilter): Promise<{ event: EventRow; targets: EventTargetRow[] }[]> => {
@@ -79,7 +99,7 @@ export const readEvents = async (store: Store, filter: EventFilter): Promise<{ e
             .select('event_id')
             .where((where) =>
               where.or([
-                where('event_targets.id', '=', filter.target as string),
+                where('event_targets.id', 'in', [filter.target as string, ...(filter.aliases ?? [])]),
                 where('event_targets.name', '=', filter.target as string),
               ]),
             ),

@@ -102,8 +102,7 @@ export interface Blocked {
 
 const ownerName = sql`coalesce((select shown from owner_names n where n.owner = machines.owner), owner)`
 
-const sortColumns: Record<Exclude<MachineSort, 'owner' | 'end'>, string> = {
-  cost: 'price_micros',
+const sortColumns: Record<Exclude<MachineSort, 'cost' | 'owner' | 'end'>, string> = {
   name: 'name',
   kind: 'kind',
   backend: 'backend',
@@ -162,6 +161,9 @@ const orderOf = ({ sort, order }: MachineFilter): RawBuilder<unknown> => {
   // Only a forecast knows a machine's end. This order takes the likeliest machines of each kind in turn.
   if (sort === 'end')
     return sql`blocked, row_number() over (partition by blocked, kind order by coalesce(expires_at, started_at) ${direction}, native_id, subject)`
+  // Currencies are not compared, but taken in turn.
+  if (sort === 'cost')
+    return sql`price_micros is null, row_number() over (partition by price_currency order by price_micros ${direction}, native_id, subject), price_currency`
   return sql`${sort === 'owner' ? ownerName : sql.ref(sortColumns[sort])} ${direction} nulls last`
 }
 

@@ -70,6 +70,7 @@ eachStore('cost', (openStore) => {
     expect(bench.provider.price).toHaveBeenCalledOnce()
     expect(await priceOf(ids[2])).toEqual({ perHour: 0.1, currency: 'EUR', source: 'cloud' })
     expect((await read('costs')).leases).toEqual({ count: 5, unknown: 1, perHour: [{ currency: 'EUR', amount: 0.3 }, ...usd(2)] })
+    expect((await read('machines')).map(({ price }) => price?.currency)).toEqual(['EUR', 'USD', 'EUR', 'EUR', undefined])
     const reader = await bench.token('reader', 'other')
     expect((await read('costs', reader)).leases).toEqual({ count: 1, unknown: 1, perHour: [] })
     expect((await read('usage', reader)).rows).toEqual([])

@@ -192,9 +192,9 @@ describe('reading leases', () => {
     ['2020-01-01T00:00:00.000Z', true],
     ['2099-01-01T00:00:00.000Z', false],
   ])('status of a blocked lease that expires at %s says that it has expired: %s', async (expiresAt, isSaid) => {
-    const lease = leaseView({ expiresAt, cleanup: cleanup({ state: 'held', heldBy: 'a hold' }) })
+    const lease = leaseView({ expiresAt, cleanup: cleanup('held', { heldBy: 'a hold' }) })
     coordinator.leases.set(lease.id, lease)
-    expect((await box.run(['status', lease.id])).out.includes('active (expired')).toBe(isSaid)
+    expect((await box.run(['status', lease.id])).out.includes('expired, deletion blocked')).toBe(isSaid)
   })
 
   it('status --wait waits until it is ready, and is exit 5 when that takes too long', async () => {

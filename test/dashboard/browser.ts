@@ -42,15 +42,23 @@ export const useBrowser = () => {
 }
 
 const looks = { light: [1280, 'light'], dark: [1280, 'dark'], phone: [390, 'light'] }
+/** The narrowest width of each layout, and some between. */
+const widths = [390, 520, 640, 700, 768, 860, 940, 1024, 1100, 1200, 1280]
 
-/** Checks both themes and the phone width with axe, for sideways scrolling, and for raw codes and times. `LEASEHOLD_TEST_SCREENSHOTS=FOLDER` saves each. */
+const overflows = () => [...document.querySelectorAll('html, .card, .rows')].some((one) => one.scrollWidth > one.clientWidth)
+
+/** Checks both themes and the phone width with axe, each width for sideways scrolling, and for raw codes and times. `LEASEHOLD_TEST_SCREENSHOTS=FOLDER` saves each. */
 export const checkLooks = async (page, name) => {
   await page.locator('h1').waitFor()
   await page.waitForFunction(() => !document.querySelector('.loading'))
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source)
   const raw =
-    /\d{4}-\d\d-\d\d[T ]\d\d:.{0,12}|\b\d{3,} s\b|\b(?:tracked|held|orphan|protected|foreign|contradiction|lease|removal)\.[a-z-]+/g
+    /\d{4}-\d\d-\d\d[T ]\d\d:.{0,12}|\b\d{3,} s\b|[iI]nFlight|scope \*|\b[A-Z][a-z]_[0-9a-f]{6}|\b(?:tracked|held|orphan|protected|foreign|contradiction|lease|removal)\.[a-z-]+/g
   const found = ((await page.locator('body').innerText()).match(raw) ?? []).map((text) => `raw value ${text}`)
+  for (const width of widths) {
+    await page.setViewportSize({ width, height: 800 })
+    if (await page.evaluate(overflows)) found.push(`${width} px: content is wider than its box`)
+  }
   for (const [look, [width, theme]] of Object.entries(looks).toReversed()) {
     await page.setViewportSize({ width, height: 800 })
     await page.evaluate((chosen) => void (document.documentElement.dataset.theme = chosen), theme)
@@ -61,8 +69,6 @@ export const checkLooks = async (page, name) => {
       resultTypes: ['violations'],
     })
     for (const { id, impact, nodes } of violations) if (/serious|critical/.test(impact)) found.push(`${look}: ${id} at ${nodes[0].html}`)
-    const overflows = () => [...document.querySelectorAll('html, .card')].some((one) => one.scrollWidth > one.clientWidth)
-    if (await page.evaluate(overflows)) found.push(`${look}: content is wider than its box`)
     const folder = process.env['LEASEHOLD_TEST_SCREENSHOTS']
     if (!folder) continue
     mkdirSync(folder, { recursive: true })

@@ -266,10 +266,9 @@ browserSuite('the dashboard', () => {
       return (await stage.ask(`/v1/leases/${lease.id}`)).lease
     }
     expect((await act('Renew')).lastTouchedAt > lease.lastTouchedAt).toBe(true)
-    expect((await act('Extend')).ttlSeconds).toBe(lease.ttlSeconds + 3600)
-    await page.getByText(/TTL was extended.*idle timeout still ends the lease earlier, after 30 min/).waitFor()
+    expect((await act('Extend', () => page.getByLabel('Raise the idle timeout').uncheck())).ttlSeconds).toBe(lease.ttlSeconds + 3600)
+    await page.getByText(/TTL of mine was extended.*idle timeout still ends the lease earlier, after 30 min/).waitFor()
     const longer = await act('Extend', async () => {
-      await page.getByLabel('Raise the idle timeout').check()
       expect(await checkLooks(page, 'extend')).toEqual([])
     })
     expect(Date.parse(longer.expiresAt) - Date.parse(lease.createdAt)).toBe((lease.ttlSeconds + 7200) * 1000)

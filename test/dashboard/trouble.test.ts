@@ -99,11 +99,14 @@ browserSuite('the dashboard, when something is wrong,', () => {
       expect.stringMatching(/refuses creates.*key has expired/s),
       expect.stringMatching(/Deletion of stuck is failing.*disk is locked/s),
     ])
+    await page.getByRole('link', { name: 'local' }).click()
+    await page.getByRole('heading', { name: 'local creates failing, deletions failing' }).waitFor()
+    await page.getByText(/key has expired/).waitFor()
     Object.assign(bench.provider, { onRemove: undefined, onCreate: undefined })
     await bench.lease()
     await retryUntil('the deletion succeeds', ({ troubles }) => troubles.length === 0)
     await page
-      .getByText(/refuses creates|is failing/)
+      .getByText(/refuses creates|is failing|s failing/)
       .first()
       .waitFor({ state: 'hidden' })
   })

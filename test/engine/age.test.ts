@@ -1,7 +1,7 @@
 /** The ledger, attempts and removals are kept forever, so recurring queries must not read more rows as they grow. */
 import { sql, type CompiledQuery } from 'kysely'
 import { afterEach, expect, it } from 'vitest'
-import { readStatus, runDoctor } from '../../src/engine/admin/index.ts'
+import { getPlan, listBackends, readStatus, runDoctor } from '../../src/engine/admin/index.ts'
 import { compactOld, defaultRetain } from '../../src/engine/background/retention.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { listMachines } from '../../src/engine/explain/machines.ts'
@@ -9,7 +9,8 @@ import { readReceipt } from '../../src/engine/receipt/index.ts'
 import { timeHex } from '../../src/lib/ids.ts'
 import { usedLocations } from '../../src/store/attempts.ts'
 import { insertEach } from '../../src/store/bulk.ts'
-import { readEvents } from '../../src/store/events.ts'
+import { aliasesOf, readEvents } from '../../src/store/events.ts'
+import { savePlan } from '../../src/store/plans.ts'
 import { countRemovals } from '../../src/store/removal-tally.ts'
 import { unfinishedRemovals } from '../../src/store/removals.ts'
 import type { Store } from '../../src/store/store.ts'
@@ -115,6 +116,21 @@ eachStore('a database with a long history', (open) => {
     expect(await slowQueries(w.store, daily)).toEqual([])
     const all = await w.store.read(async ({ db }) => sql`select state, count(*) from removals group by state`.compile(db))
     expect(await readsThePast(w.store, all)).toBe(true)
+  })
+
+  it('is not scanned for the status of a plan or backend, or for the events of a cloud id', async () => {
+    const w = await aged()
+    const { context } = w.engine
+    const { cloudID } = await leaseOn(w.engine, long)
+    const entries = JSON.stringify([{ target: 'scripted/a/native-2', ref: 'old2' }])
+    const plan = { id: `pl_${'a'.repeat(64)}`, project: 'default', backend: 'local', provider: 'scripted', scope: 's', entries, ours: 1 }
+    await w.store.write((tx) => savePlan(tx, { ...plan, state: 'begun', pending: '[]', dropped: '[]', made_by: 'system' }))
+    const reads = async (): Promise<void> => {
+      expect((await getPlan(context, root, plan.id)).removals[0].status).toBeDefined()
+      expect(await listBackends(context, root)).toMatchObject([{ status: { code: 'ok' } }])
+      expect(await w.store.read((session) => aliasesOf(session, cloudID))).toHaveLength(2)
+    }
+    expect(await slowQueries(w.store, reads)).toEqual([])
   })
 
   it('is not scanned by the list of machines, explain or a receipt', async () => {

@@ -223,7 +223,7 @@ it('queues a deletion that has waited an hour for its provider, unless it is hel
   const cli = await cliOn(e)
   const [waiting, held] = [await e.box(), await e.box()]
   await holdLease(e, held.lease)
-  expect((await cli.run('list')).out.match(/ active( \(held\))? /g).toSorted()).toEqual([' active ', ' active (held) '])
+  expect((await cli.run('list')).out.match(/ active(, held)? /g).toSorted()).toEqual([' active ', ' active, held '])
   const { providers } = e.engine.context
   const provider = providers.get('simulated')
   providers.delete('simulated')

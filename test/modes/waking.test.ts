@@ -32,7 +32,7 @@ withEachEngine('waking', () =>
       await ok('run -- true', 'b')
       const [{ expiresAt, expired }] = await json('list --state active')
       expect([expired.box, Math.round((Date.parse(expired.cleanupAt) - Date.parse(expiresAt)) / 60_000)]).toEqual(['stopped', 7 * day])
-      expect((await ok('list')).out).toMatch(/ stopped +in /)
+      expect((await ok('list')).out).toMatch(/ expired, stopped +in /)
       expect((await json('explain .')).forecast.ends).toContainEqual(expect.objectContaining({ earliest: expired.cleanupAt }))
       for (const line of ['ssh . -- true', 'tunnel . 80', 'heartbeat .', `run --id ${id} -- true`])
         expect((await cli(line)).err).toContain('leasehold warmup --reuse .')

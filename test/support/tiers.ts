@@ -41,7 +41,7 @@ const releaseOnly = [
   'test/system/{daytona,notifications,runners}.test.ts',
   'test/prune/apply/{pairs,real-retry}.test.ts',
   'test/conformance/{aws,process}.test.ts',
-  'test/dashboard/{daily,oidc}.test.ts',
+  'test/dashboard/{actions,daily,oidc,story}.test.ts',
   'test/house/{run,team,tour}.test.ts',
   'test/modes/{advice,day,extension,week,wrong-place}.test.ts',
   'test/prune/chart/real-swarm.test.ts',

@@ -13,6 +13,18 @@ export const online = createStore(true)
 /** Grows whenever the data on the page may be stale. */
 export const revision = createStore(0)
 
+/** The coordinator's clock minus the browser's, in ms. */
+let skewMs = 0
+
+/** The coordinator's time, in ms. A browser's clock can be wrong. */
+export const serverNow = (): number => Date.now() + skewMs
+
+/** The header has whole seconds, so a small difference is ignored. */
+const noteSkew = ({ headers }: Response): void => {
+  const measured = Date.parse(headers.get('date') ?? '') - Date.now()
+  if (Math.abs(measured - skewMs) > 3000) skewMs = measured
+}
+
 export const refresh = (): void => revision.set(revision.get() + 1)
 
 export const setSecret = (value: string | null): void => {
@@ -58,6 +70,7 @@ export const call = async <T>(method: string, path: string, body?: object, signa
   let response: Response, answer: unknown
   try {
     response = await fetch(`v1${path}`, { method, headers, body: body ? JSON.stringify(body) : null, signal: signal ?? null })
+    noteSkew(response)
     answer = JSON.parse((await response.text()).replace(directionControls, '\ufffd'))
   } catch {
     if (!signal?.aborted) online.set(false)
@@ -77,29 +90,41 @@ export interface Loaded<T> {
   error?: ApiError
 }
 
-/** When each live read that the page shows last succeeded, in ms. */
-const loadedAt = new Map<object, number>()
+/**
+ * `live`: again at each revision. `slow`: at most once a minute, for a read that is too costly to repeat after each event.
+ * `once`: again only after a failure.
+ */
+type Reads = 'live' | 'slow' | 'once'
+
+const repeatMs: Record<Reads, number> = { live: 0, slow: 60_000, once: Infinity }
+const retryMs = 10_000
 const freshMs = 30_000
 
-/** The time of the oldest data on the page, if that is out of date; otherwise null. */
+/** When each read that the page shows last succeeded, by the browser's clock. */
+const loadedAt = new Map<object, { at: number; reads: Reads }>()
+
+/** The time of the oldest data on the page that is out of date; null if there is none. */
 export const outdatedSince = (now: number): number | null => {
-  const oldest = Math.min(...loadedAt.values())
-  return now - oldest >= freshMs ? oldest : null
+  const times = [...loadedAt.values()].filter(({ at, reads }) => now - at >= repeatMs[reads] + freshMs).map(({ at }) => at)
+  return times.length === 0 ? null : Math.min(...times)
 }
 
-/** Reads `path`, and again at each revision unless `reads` is `once`. */
-export const useData = <T>(path: string | null, reads: 'live' | 'once' = 'live'): Loaded<T> => {
+export const useData = <T>(path: string | null, reads: Reads = 'live'): Loaded<T> => {
   const [state, setState] = useState<Loaded<T> & { path?: string; at?: number | undefined }>({})
   const current = revision.use()
   const shown = useRef(0)
-  const asked = useRef(0)
+  const asked = useRef({ number: 0, path: '', at: 0 })
   useEffect(() => {
-    if (state.path === path && state.at !== undefined && reads === 'live') loadedAt.set(asked, state.at)
+    if (state.path === path && state.at !== undefined) loadedAt.set(asked, { at: state.at, reads })
     return () => void loadedAt.delete(asked)
   }, [path, state.path, state.at])
   useEffect(() => {
     if (path === null) return
-    const number = ++asked.current
+    const hasFailed = state.error !== undefined && state.error.code !== 'not_found'
+    const waitMs = Math.min(repeatMs[reads], hasFailed ? retryMs : Infinity)
+    if (asked.current.path === path && Math.abs(Date.now() - asked.current.at) < waitMs) return
+    const number = asked.current.number + 1
+    asked.current = { number, path, at: Date.now() }
     const show = (next: (old: typeof state) => typeof state): void => {
       if (number < shown.current) return
       shown.current = number
@@ -109,7 +134,7 @@ export const useData = <T>(path: string | null, reads: 'live' | 'once' = 'live')
       (data) => show(() => ({ data, at: Date.now() })),
       (error: unknown) => show((old) => ({ ...(old.path === path && old), error: error as ApiError })),
     )
-  }, [path, reads === 'live' && current])
+  }, [path, current])
   return state.path === path ? state : {}
 }
 

@@ -21,8 +21,8 @@ export const Hourly = ({ of: { price } }: { of: { price: Price | null } }): JSX.
 export const sumsText = (sums: readonly Money[], kind: AmountKind = 'total'): string =>
   sums.map(({ amount, currency }) => money(amount, currency, kind)).join(' + ')
 
-/** For sorting only: currencies are not converted. */
-export const largest = (sums: readonly Money[]): number | null => (sums.length === 0 ? null : Math.max(...sums.map(({ amount }) => amount)))
+export const hourlySums = ({ price }: { price: Price | null }): Money[] =>
+  price ? [{ currency: price.currency, amount: price.perHour }] : []
 
 export const ownerText = ({ owner, ownerName, project }: { owner: string | null; ownerName?: string; project: string }): string =>
   `${ownerName ?? owner?.replace(/^fleet:/, 'fleet ') ?? 'no owner'}${project === 'default' ? '' : ` in ${project}`}`

@@ -2,9 +2,10 @@
 import type { JSX } from 'preact'
 import { largestFleet } from '../../src/model/fleet/index.ts'
 import type { BackendView, FleetView, LeaseView, SweepView } from '../../src/model/wire/index.ts'
-import { Action, stopLease, StopOutcome } from './action.tsx'
+import { stopLease, StopOutcome } from './action.tsx'
 import { at, call, refresh, withQuery, type ApiError } from './api.ts'
 import { ownerText } from './cost.tsx'
+import { Action } from './dialog.tsx'
 import { count } from './format.ts'
 import { link } from './route.ts'
 

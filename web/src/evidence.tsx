@@ -131,6 +131,8 @@ export const Timeline = ({ target }: { target: string }): JSX.Element => (
   </Card>
 )
 
+const outcomes: Record<string, string> = { called: 'requested, not verified', 'not-called': 'not requested' }
+
 const Deletion = ({ removal }: { removal: ReceiptRemovalView }): JSX.Element => {
   const approval = removal.found?.planApproval
   const proofOf = (id: string): ReceiptRemovalView['proofs'][number] | undefined =>
@@ -139,7 +141,7 @@ const Deletion = ({ removal }: { removal: ReceiptRemovalView }): JSX.Element => 
     <>
       <Fields
         of={{
-          Outcome: <Badge text={removal.verdict} />,
+          Outcome: <Badge text={outcomes[removal.verdict] ?? removal.verdict} />,
           Summary: sentence(removal.summary),
           Cause: sentence(removal.causeText),
           'Ordered by': removal.orderedBy,

@@ -2,9 +2,9 @@
 import type { JSX } from 'preact'
 import type { ForecastEndView, ForecastView } from '../../src/model/wire/index.ts'
 import { readable } from './format.ts'
-import { clock, Time } from './ui.tsx'
+import { Time, useNow } from './ui.tsx'
 
-export const DeletionTime = ({ at }: { at: string }): JSX.Element => (Date.parse(at) > clock.use() ? <Time at={at} /> : <>due now</>)
+export const DeletionTime = ({ at }: { at: string }): JSX.Element => (Date.parse(at) > useNow() ? <Time at={at} /> : <>due now</>)
 
 const blockNames: Record<string, string> = { sign: 'keep label or protection', mode: 'sweep mode', stop: 'stopped removals' }
 
@@ -43,10 +43,14 @@ export const expiryBlocks = (forecast: ForecastView | undefined): ForecastEndVie
   return expiry?.blockedBy.filter(({ until }) => until === expiry.earliest) ?? []
 }
 
-const blockStates: Record<string, string> = { hold: 'held', freeze: 'frozen' }
-
-/** Adds to a state that the expiry will not delete the machine, as in `active, held`. */
-export const withBlock = (state: string, forecast: ForecastView | undefined): string => {
-  const [block] = expiryBlocks(forecast)
-  return block ? `${state}, ${blockStates[block.kind] ?? 'deletion blocked'}` : state
+/** What lifting one hold does, if the forecast knows it. */
+export const afterLiftText = ({ ends }: ForecastView): string | null => {
+  const end = ends.find(({ blockedBy }) => blockedBy.some(({ kind }) => kind === 'hold'))
+  if (!end) return null
+  if (end.blockedBy.length > 1)
+    return `Its deletion stays blocked until all of these end: ${end.blockedBy.map(({ what }) => readable(what)).join('; ')}.`
+  if (end.by === 'removal') return 'Its deletion is due, so it is deleted now, and its data is lost.'
+  return end.by === 'expiry'
+    ? 'Its machine is deleted when the lease ends.'
+    : `The next ${end.by === 'prune' ? 'prune' : 'sweep or cleanup'} can delete it.`
 }

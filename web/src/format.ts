@@ -41,8 +41,12 @@ export const readable = (text: string): string =>
     .replace(/(?<![\d.])\b(\d{2,}) s\b/g, (_all, seconds) => duration(Number(seconds)))
     .replace(new RegExp(` ?[[(]${verdictCode.source}[\\])]`, 'g'), '')
     .replace(verdictCode, (code) => code.replace('.', ', ').replaceAll('-', ' '))
+    .replace(/\binFlight\b/g, 'in progress')
+    .replace(/\bscope \*/g, 'all accounts')
 
-export const sentence = (text: string): string => readable(text).replace(/^./, (first) => first.toUpperCase())
+/** A first word that is an id or a name, such as `i-0a1` or `lh_0a1`, keeps its case. */
+export const sentence = (text: string): string =>
+  readable(text).replace(/^[a-z](?![a-z]*[\d_/-]|[a-z]*[.:]\w)/, (first) => first.toUpperCase())
 
 /** A code as words, such as `plan waiting` for `plan-waiting`. */
 export const words = (code: string): string => code.replace(/[.-]/g, ' ')
@@ -56,5 +60,5 @@ export const quoted = (word: string): string => (/^[\w./:@=+-]+$/.test(word) ? w
 /** A blocked or stuck removal keeps its stored state, which would hide that. */
 export const removalState = ({ state, stuck, heldBy }: { state: string; stuck: boolean; heldBy: string | null }): string => {
   if (stuck) return 'stuck'
-  return heldBy === null || state === 'gone' || state === 'closed' ? state : 'held'
+  return heldBy === null || state === 'gone' || state === 'closed' ? state : 'blocked'
 }

@@ -2,8 +2,8 @@
 import { render, type JSX } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { SessionView } from '../../src/model/wire/index.ts'
-import { lastWarning } from './action.tsx'
-import { call, followEvents, online, refresh, secret, setSecret, useData, viewer } from './api.ts'
+import { lastWarning } from './dialog.tsx'
+import { followEvents, online, refresh, secret, useData, viewer } from './api.ts'
 import { sentence } from './format.ts'
 import { Application, Applications } from './pages/applications.tsx'
 import { Backend, Backends, Sweep } from './pages/backends.tsx'
@@ -17,7 +17,7 @@ import { Machines } from './pages/machines.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Plan } from './pages/plan.tsx'
 import { Hold, Review } from './pages/review.tsx'
-import { SignIn } from './pages/sign-in.tsx'
+import { SignIn, signOut } from './pages/sign-in.tsx'
 import { Usage } from './pages/usage.tsx'
 import { link, route } from './route.ts'
 import { createStore } from './store.ts'
@@ -80,19 +80,19 @@ const ThemeButton = (): JSX.Element => {
   )
 }
 
-const signOut = (): void => void call('DELETE', '/session').then(() => setSecret(null), refresh)
-
 const Banner = (): JSX.Element | null => {
   const [isOnline, since] = [online.use(), outdated.use()]
   if (isOnline && since === null) return null
   return (
-    <Notice tone="bad">
-      {!isOnline && 'The connection to the coordinator is lost. '}
-      {since === null
-        ? 'This page may be out of date.'
-        : `This page is out of date: it was last refreshed at ${new Date(since).toLocaleString()}.`}{' '}
-      Reconnecting…
-    </Notice>
+    <div class="banner">
+      <Notice tone="bad">
+        {!isOnline && 'The connection to the coordinator is lost. '}
+        {since === null
+          ? 'This page may be out of date.'
+          : `This page is out of date: it was last refreshed at ${new Date(since).toLocaleString()}.`}{' '}
+        Reconnecting…
+      </Notice>
+    </div>
   )
 }
 
@@ -108,7 +108,10 @@ const Frame = (): JSX.Element => {
     addEventListener('visibilitychange', () => document.hidden || refresh(), { signal: stop.signal })
     return () => stop.abort()
   }, [])
-  useEffect(() => scrollTo(0, 0), [link(...parts)])
+  useEffect(() => {
+    scrollTo(0, 0)
+    return () => lastWarning.set(null)
+  }, [link(...parts)])
   const page = pages[`${segment}/${rest.length}`]?.(rest[0] ?? '', rest[1] ?? '') ?? <NotFound what="page" />
   return (
     <div class="frame">
@@ -133,23 +136,25 @@ const Frame = (): JSX.Element => {
             </p>
           )}
           <ThemeButton />
-          <button type="button" class="quiet" onClick={signOut}>
+          <button type="button" class="quiet" onClick={() => void signOut()}>
             Sign out
           </button>
         </div>
       </aside>
-      <main key={link(...parts)}>
+      <div>
         <Banner />
-        {warning && (
-          <Notice tone="warn">
-            {sentence(warning)}
-            <button type="button" class="quiet" onClick={() => lastWarning.set(null)}>
-              Dismiss
-            </button>
-          </Notice>
-        )}
-        {who ? page : <Load from={loaded}>{() => null}</Load>}
-      </main>
+        <main key={link(...parts)}>
+          {warning && (
+            <Notice tone="warn">
+              {sentence(warning)}
+              <button type="button" class="quiet" onClick={() => lastWarning.set(null)}>
+                Dismiss
+              </button>
+            </Notice>
+          )}
+          {who ? page : <Load from={loaded}>{() => null}</Load>}
+        </main>
+      </div>
     </div>
   )
 }

@@ -21,14 +21,25 @@ const read = (): Route => {
 }
 
 export const route = createStore(read())
-addEventListener('hashchange', () => route.set(read()))
 
 export const link = (...parts: string[]): string => `#/${parts.map(encodeURIComponent).join('/')}`
+
+/** The last address of each page, with its search and filters. */
+const visited = new Map<string, string>()
+
+const follow = (): void => {
+  route.set(read())
+  visited.set(link(...route.get().parts), location.hash)
+}
+follow()
+addEventListener('hashchange', follow)
+
+export const asLastVisited = (address: string): string => visited.get(address) ?? address
 
 /** Replaces the address without adding to the browser's history. */
 export const replace = (address: string): void => {
   history.replaceState(null, '', address)
-  route.set(read())
+  follow()
 }
 
 export const changedQuery = (changes: Query): string => withQuery(link(...route.get().parts), { ...route.get().query, ...changes })

@@ -1,22 +1,31 @@
 /** The building blocks of every page. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { outdatedSince, type Loaded } from './api.ts'
-import { relative, sentence, words } from './format.ts'
+import { byCost } from '../../src/model/cost.ts'
+import type { Money, ShownStatus } from '../../src/model/wire/index.ts'
+import { outdatedSince, serverNow, type Loaded } from './api.ts'
+import { readable, relative, sentence, words } from './format.ts'
+import { asLastVisited } from './route.ts'
 import { createStore } from './store.ts'
 
 type Children = { children?: ComponentChildren }
 
-export const clock = createStore(Date.now())
+const clock = createStore(serverNow())
 /** When the page was last refreshed, once it is out of date. The clock then stands still, which stops every countdown. */
 export const outdated = createStore<number | null>(null)
 setInterval(() => {
   outdated.set(outdatedSince(Date.now()))
-  if (outdated.get() === null) clock.set(Date.now())
+  if (outdated.get() === null) clock.set(serverNow())
 }, 1000)
 
+/** The time for countdowns. An answer may have corrected the browser's clock since the last tick. */
+export const useNow = (): number => {
+  const tick = clock.use()
+  return outdated.get() === null ? serverNow() : tick
+}
+
 export const Time = ({ at }: { at: string | null | undefined }): JSX.Element => {
-  const now = clock.use()
+  const now = useNow()
   if (!at) return <span class="muted">–</span>
   return (
     <time dateTime={at} title={new Date(at).toLocaleString()}>
@@ -26,14 +35,25 @@ export const Time = ({ at }: { at: string | null | undefined }): JSX.Element => 
 }
 
 const tones: Record<string, RegExp> = {
-  good: /^(active|ready|leased|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|started|unchanged|create|worked)$/,
+  good: /^(ready|leased|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|unchanged|create|worked)$/,
   busy: /^(provisioning|being deleted|progressing|pending|removing|verifying|draining|open|install|upgrade|update|report|settling|quarantine)$/,
-  warn: /^((active|leased), .*|warning|waiting|outdated|replacing|set-aside|held|retained|orphaned|untracked|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|needs review|delete)$/,
+  warn: /^(blocked|warning|waiting|outdated|replacing|set-aside|held|retained|orphaned|untracked|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|needs review|delete)$/,
   bad: /^(error|failed|denied|degraded|missing|stuck|stopped|gave-up|refused|broken|contradiction|removal-.*|unexplained-absence)$/,
 }
 
 export const Badge = ({ text }: { text: string }): JSX.Element => (
   <span class={`badge ${Object.keys(tones).find((tone) => tones[tone]?.test(text)) ?? ''}`}>{words(text)}</span>
+)
+
+/** A status as the coordinator has worded it. */
+export const Status = ({ of }: { of: ShownStatus | undefined }): JSX.Element | null =>
+  of ? <span class={`badge ${of.tone}`}>{of.text}</span> : null
+
+export const StatusCell = ({ status }: { status?: ShownStatus }): JSX.Element => (
+  <>
+    <Status of={status} />
+    {status?.why && <small class="muted">{readable(status.why)}</small>}
+  </>
 )
 
 /** @param more how many others are left out */
@@ -49,11 +69,13 @@ export const Links = ({ to, more = 0 }: { to: readonly { name: string; href: str
   </>
 )
 
+export type Back = [address: string, name: string]
+
 interface PageProps extends Children {
   title: string
-  back?: [address: string, name: string]
+  back?: Back
   lead?: ComponentChildren
-  badge?: string
+  badge?: string | ShownStatus | undefined
   actions?: ComponentChildren
 }
 
@@ -68,12 +90,12 @@ export const Page = ({ title, back, lead, badge, actions, children }: PageProps)
       <header class="page-head">
         <div>
           {back && (
-            <a class="back" href={back[0]}>
+            <a class="back" href={asLastVisited(back[0])}>
               ← {back[1]}
             </a>
           )}
           <h1 ref={heading} tabIndex={-1}>
-            {title} {badge && <Badge text={badge} />}
+            {title} {typeof badge === 'string' ? <Badge text={badge} /> : <Status of={badge} />}
           </h1>
           {lead && <p class="muted">{lead}</p>}
         </div>
@@ -108,6 +130,25 @@ export const Load = <T,>({ from, children }: { from: Loaded<T>; children: (data:
       {error && (data === undefined || error.code !== 'unreachable') && <Notice tone="bad">{sentence(error.message)}</Notice>}
       {data === undefined ? !error && <p class="empty loading">Loading…</p> : children(data)}
     </>
+  )
+}
+
+/** Loads the subject of a whole page. If that fails, the page still has a title and a way back. */
+export const LoadPage = <T,>({
+  from,
+  back,
+  children,
+}: {
+  from: Loaded<T>
+  back: Back
+  children: (data: T) => ComponentChildren
+}): JSX.Element => {
+  const page = <Load from={from}>{children}</Load>
+  if (from.data !== undefined || !from.error) return page
+  return (
+    <Page title={from.error.code === 'not_found' ? 'Not found' : 'Not loaded'} back={back}>
+      {page}
+    </Page>
   )
 }
 
@@ -158,16 +199,20 @@ interface TableProps<Row> {
   empty?: JSX.Element
   /** The columns that sort the shown rows, each with its value. */
   sorts?: Record<string, (row: Row) => string | number | null | undefined>
+  /** Makes the column Cost sort the shown rows. */
+  costOf?: (row: Row) => readonly Money[]
   /** For a list that the coordinator sorts. */
   sorted?: { columns: string[]; order: Order; change: (order: Order) => void }
 }
 
 const compare = (a: string | number, b: string | number): number => (typeof a === 'number' ? a - Number(b) : a.localeCompare(String(b)))
 
-/** On a phone each row becomes a block, and each cell shows its `data-label`. Rows without a value sort last. */
-export const Table = <Row,>({ rows, columns, empty, sorts = {}, sorted }: TableProps<Row>): JSX.Element => {
+/** Where the columns do not fit, each row becomes a block, and each cell shows its `data-label`. Rows without a value sort last. */
+export const Table = <Row,>({ rows, columns, empty, sorts: plain = {}, costOf, sorted }: TableProps<Row>): JSX.Element => {
   const [own, setOwn] = useState<Order | null>(null)
   if (rows.length === 0 && empty) return empty
+  const ranks = costOf ? byCost(rows, costOf) : []
+  const sorts = costOf ? { ...plain, Cost: (row: Row) => (costOf(row).length === 0 ? null : -ranks.indexOf(row)) } : plain
   const { columns: sortable, order, change } = sorted ?? { columns: Object.keys(sorts), order: own, change: setOwn }
   const valueOf = own && sorts[own.column]
   const shown = valueOf
@@ -190,22 +235,24 @@ export const Table = <Row,>({ rows, columns, empty, sorts = {}, sorted }: TableP
     )
   }
   return (
-    <table>
-      <thead>
-        <tr>{Object.keys(columns).map(heading)}</tr>
-      </thead>
-      <tbody>
-        {shown.map((row, index) => (
-          <tr key={(row as { id?: string | null }).id ?? index}>
-            {Object.entries(columns).map(([name, cell]) => (
-              <td data-label={name}>
-                <div>{cell(row) ?? <span class="muted">–</span>}</div>
-              </td>
-            ))}
-          </tr>
-        ))}
-      </tbody>
-    </table>
+    <div class="rows" style={{ '--columns': Object.keys(columns).length }}>
+      <table>
+        <thead>
+          <tr>{Object.keys(columns).map(heading)}</tr>
+        </thead>
+        <tbody>
+          {shown.map((row, index) => (
+            <tr key={(row as { id?: string | null }).id ?? index}>
+              {Object.entries(columns).map(([name, cell]) => (
+                <td data-label={name}>
+                  <div>{cell(row) ?? <span class="muted">–</span>}</div>
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
   )
 }
 

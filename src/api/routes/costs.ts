@@ -4,7 +4,7 @@ import { readLimitGaps } from '../../engine/admin/access/limit-gaps.ts'
 import { setLeaseLimits, setMonthlyCap } from '../../engine/admin/access/projects.ts'
 import { copyWarnings } from '../../engine/admin/blocks/installation.ts'
 import { ownerWarnings, readCosts, readUsage, sumMachines } from '../../engine/cost/index.ts'
-import { listMachines } from '../../engine/explain/machines.ts'
+import { listMachines, listUnverified } from '../../engine/explain/machines.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { warningOf } from '../../model/lease/limit-gaps.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
@@ -24,6 +24,7 @@ import {
   orNull,
   ownerName,
   ref,
+  shownStatus,
   text,
   textOrNull,
   time,
@@ -49,6 +50,7 @@ export const machine = closed({
   kind: machineKind,
   name: text({ description: 'Resolves to this machine: the slug of a live lease, if no other machine has had it, or else an id.' }),
   title: text({ description: 'Its slug or box name, which may mean another machine by now.' }),
+  status: may(described(shownStatus, 'Only if it says more than `kind`: the status of its lease, or that its finding was dismissed.')),
   endedBy: text(),
   forecast: may(described(ref(Forecast), 'From the records alone, whereas `explain` also reads the provider.')),
   project: text(),
@@ -61,10 +63,12 @@ export const machine = closed({
   createdAt: time(),
   price: price(),
 })
+export const unverifiedResource = closed({ target: text(), findingID: text(), backend: textOrNull() })
 export const machineSort = oneOf(['cost', 'name', 'kind', 'owner', 'backend', 'created', 'end'])
 export const costs = closed({
   leases: described(closed(total), 'Live leases.'),
   orphans: described(closed(total), 'Open orphans.'),
+  dismissedOrphans: may(described(closed(total), 'Orphans whose finding was dismissed, if any. `running` still counts their machines.')),
   running,
 })
 export const usageReport = closed({ from: time(), to: time(), rows: Type.Array(row) })
@@ -92,7 +96,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
         operationId: 'listMachines',
         summary: 'List the running machines',
         description:
-          'Every machine that `costs.running` counts. Amounts are sorted without regard to their currency. `sort=end` orders by `forecast.deletion`, and compares ten times `limit` machines, at least 100 and at most 500, without those that are retained, or frozen or held with no end time; the others follow by kind in turn.',
+          'Every machine that `costs.running` counts. `sort=cost` ranks each currency by itself, and takes the currencies in turn. `sort=end` orders by `forecast.deletion`, and compares ten times `limit` machines, at least 100 and at most 500, without those that are retained, or frozen or held with no end time; the others follow by kind in turn.',
         tags,
         querystring: closed({
           project: may(text({ minLength: 1 })),
@@ -109,6 +113,11 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
             machines: Type.Array(machine),
             total: may(closed(total, { description: 'Only with a filter: all machines that match it.' })),
             untracked: may(whole({ description: 'How many untracked resources the last sweeps saw, if any. No list has them.' })),
+            unverified: may(
+              Type.Array(unverifiedResource, {
+                description: 'Up to 500 resources of unverified ownership, such as clones, if any. No list has them.',
+              }),
+            ),
             warnings: listWarnings,
           }),
         }),
@@ -121,7 +130,14 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
       const isFiltered = (query.project ?? query.owner ?? query.kind ?? query.search) !== undefined
       const sum = isFiltered ? { total: await sumMachines(context, actor, query) } : {}
       const untracked = await context.store.read((session) => countUntracked(session, listedProject(actor, query.project)))
-      return { machines, ...sum, ...(untracked > 0 ? { untracked } : {}), ...(warnings.length > 0 ? { warnings } : {}) }
+      const unverified = await listUnverified(context, actor, { project: query.project, untracked })
+      return {
+        machines,
+        ...sum,
+        ...(untracked > 0 ? { untracked } : {}),
+        ...(unverified.length > 0 ? { unverified } : {}),
+        ...(warnings.length > 0 ? { warnings } : {}),
+      }
     },
   )
   app.get(

@@ -248,15 +248,21 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       schema: {
         operationId: 'extendLease',
         summary: "Extend a lease's TTL",
-        description: "Moves the box's backstop first, and also renews the lease. Not idempotent. A lease token cannot use it.",
+        description:
+          "Moves the box's backstop first, and also renews the lease. Safe to repeat only with `fromTtlSeconds`. A lease token cannot use it.",
         tags,
         params: leaseKey,
         querystring: nothing,
-        body: closed({ bySeconds: Type.Integer({ minimum: 1, maximum: 1e9 }) }),
+        body: closed({
+          bySeconds: Type.Integer({ minimum: 1, maximum: 1e9 }),
+          fromTtlSeconds: may(
+            Type.Integer({ minimum: 1, description: 'Refuse with `cannot_extend` unless the lease still has this TTL.' }),
+          ),
+        }),
         response: answers({ 200: oneLease('The extended lease.') }),
       },
     },
-    async ({ actor, params, body }) => ({ lease: await extendLease(context, actor, params.id, body.bySeconds) }),
+    async ({ actor, params, body }) => ({ lease: await extendLease(context, actor, params.id, body.bySeconds, body.fromTtlSeconds) }),
   )
 
   app.post(

@@ -95,3 +95,11 @@ export const described = <T extends TSchema>(schema: T, description: string) => 
 
 export const ownerName = () =>
   may(text({ description: 'The name of a person who signs in with OIDC. For display: `owner` is the identity.' }))
+
+/** The status that the command line and the dashboard print. */
+export const shownStatus = closed({
+  code: text({ description: 'More may be added.' }),
+  text: text({ description: 'For display only, such as `expired, held`.' }),
+  tone: oneOf(['good', 'busy', 'warn', 'bad', 'over']),
+  why: may(text({ description: 'For display only.' })),
+})

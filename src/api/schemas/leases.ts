@@ -28,6 +28,7 @@ import {
   timeOrNull,
   unknowns,
   whole,
+  shownStatus,
 } from './kinds.ts'
 
 /** The progress of a lease's cleanup. */
@@ -144,6 +145,7 @@ export const Lease = component(
     machine: may(described(Machine, 'Present if the lease or its fleet chose a machine.')),
     services: may(described(Type.Array(text()), 'The names of the services beside the box. Present if it has any.')),
     cleanup: Cleanup,
+    status: may(described(shownStatus, 'Its state, its deletion and what blocks that. Only when leases are read.')),
     expired: may(
       described(
         closed({

@@ -1,7 +1,7 @@
 /** Removal plans and their approval. */
 import { Type } from 'typebox'
 import { planStates } from '../../model/sweep/plans.ts'
-import { closed, component, limit, may, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
+import { closed, component, described, limit, may, oneOf, ref, shownStatus, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 
 export const planBody = closed({
   backend: may(textOrNull({ minLength: 1, maxLength: 100, description: 'Missing or null: all backends of the project.' })),
@@ -44,6 +44,7 @@ export const PlannedRemoval = component(
     timesSeen: whole(),
     why: may(text({ description: 'Why it may be deleted; missing in plans of older versions.' })),
     proof: Type.Array(text(), { description: 'The evidence for the verdict.' }),
+    status: may(described(shownStatus, 'What blocks its deletion, or the outcome. Older versions omit it.')),
   },
   'One resource group that the plan deletes. The group is dropped from the plan if it changes before its removal starts.',
 )
@@ -57,10 +58,13 @@ export const Plan = component(
     provider: text(),
     scope: text(),
     state: oneOf(planStates),
+    status: may(described(shownStatus, 'The summary of its removals. Older versions omit it.')),
     why: textOrNull({ description: 'The limit that the plan exceeds; null: the plan was requested manually.' }),
     removals: Type.Array(ref(PlannedRemoval)),
     pending: Type.Array(text(), { description: 'Targets that have not been started or dropped yet.' }),
-    dropped: Type.Array(text(), { description: 'Targets that changed, or were blocked by a hold, before their removal started.' }),
+    dropped: Type.Array(text(), {
+      description: 'Targets that changed, were blocked by a hold or were cancelled before their removal started.',
+    }),
     heldNow: may(
       Type.Array(text(), {
         description: 'Only when one waiting plan is read: the targets that a hold covers now, which an approval does not delete.',

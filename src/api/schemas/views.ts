@@ -24,6 +24,7 @@ import {
   timeOrNull,
   unknowns,
   whole,
+  shownStatus,
 } from './kinds.ts'
 
 export const instanceStates = ['pending', 'provisioning', 'idle', 'busy', 'terminating', 'terminated'] as const
@@ -191,6 +192,7 @@ export const Backend = component(
     config: anything({ description: 'Secrets are never shown: their values are `"***"`.' }),
     createdAt: time(),
     deletedAt: timeOrNull({ description: 'Set when the backend was deleted and is being drained.' }),
+    status: may(described(shownStatus, 'Its failing calls, and what blocks its deletions. Only in a list.')),
   },
   "A project's configuration of a provider.",
 )

@@ -4,39 +4,16 @@ import { forgetAdvice, lostAccountText } from '../../model/account.ts'
 import { backstopText } from '../../model/keeping/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
-import { isAbandonedByFork } from '../../model/installation/stop.ts'
+import { statusOf } from '../../model/status/lease.ts'
 import { stopAdvice } from '../../model/lease/stopped.ts'
 import { isSharedByBranches, isTreeName } from '../../model/lease/tree-name.ts'
 import { spotFallbackText } from '../../model/provision/spot.ts'
 import type { ForecastView, LeaseView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Column } from './table.ts'
-import { labelled, labelsText, readableTimes, relative, stateStyle } from './text.ts'
+import { labelled, labelsText, readableTimes, relative, toneStyles } from './text.ts'
 
 export { hasEnded }
-
-/** The cleanup status of an ended lease's resource. */
-const cleanupText = (lease: LeaseView): string => {
-  const { foundAgain } = lease.cleanup
-  const text = ownCleanupText(lease)
-  if (foundAgain.length === 0) return text
-  const own = lease.cleanup.state === 'gone' ? 'deleted' : text
-  return `${own === '' ? '' : `${own}; `}a copy or leftover with its tags needs review: ${foundAgain.join(', ')}`
-}
-
-const ownCleanupText = (lease: LeaseView): string => {
-  const { state, stuck, heldBy, closedBy, mayBeLeft, leftTo } = lease.cleanup
-  if (lease.cleanup.hidden !== undefined) return 'hidden by the provider, not deleted'
-  if (leftTo !== null) return `owned by installation ${leftTo}`
-  if (isAbandonedByFork(lease.cleanup)) return 'abandoned by a fork, the box may still exist'
-  if (mayBeLeft !== null)
-    return `closed by ${closedBy ?? 'an unknown user'}, ${mayBeLeft.length === 0 ? 'resources' : mayBeLeft.join(', ')} may still exist`
-  if (lease.retainedAt !== null && state === 'none') return 'retained'
-  if (state === 'none') return ''
-  if (state === 'wiping') return 'being wiped for its fleet'
-  if (state === 'returned') return 'returned to its fleet'
-  return `${state}${stuck ? ' (stuck)' : ''}${heldBy === null ? '' : `, blocked by ${heldBy}`}`
-}
 
 /** After a fork the resource belongs to another installation, so it is neither managed here nor gone. */
 export const isLeftToOther = (lease: LeaseView): boolean => lease.cleanup.leftTo !== null
@@ -53,12 +30,6 @@ export const isHistory = (lease: LeaseView): boolean =>
 
 export const cannotBeEntered = (lease: LeaseView): boolean => lease.state === 'active' && lease.accessWarning !== null
 
-const stateText = (lease: LeaseView): string => {
-  if (lease.expired) return lease.expired.box === 'stopped' ? 'stopped' : 'active (expired)'
-  if (cannotBeEntered(lease)) return 'active (no access)'
-  return lease.held ? `${lease.state} (held)` : lease.state
-}
-
 const deletionText = (cleanupAt: string | null, nowMs: number): string => {
   if (cleanupAt === null) return 'not automatic'
   return Date.parse(cleanupAt) > nowMs ? relative(cleanupAt, nowMs) : 'due'
@@ -67,16 +38,8 @@ const deletionText = (cleanupAt: string | null, nowMs: number): string => {
 export const leaseColumns = (nowMs: number, isEndless: (lease: LeaseView) => boolean): Column<LeaseView>[] => [
   { title: 'ID', cell: (lease) => lease.id },
   { title: 'SLUG', cell: (lease) => lease.slug },
-  {
-    title: 'STATE',
-    cell: stateText,
-    style: (lease) => (lease.expired || cannotBeEntered(lease) ? 'yellow' : stateStyle(lease.state)),
-  },
-  {
-    title: 'CLEANUP',
-    cell: (lease) => (lease.expired ? deletionText(lease.expired.cleanupAt, nowMs) : cleanupText(lease)),
-    style: (lease) => stateStyle(lease.cleanup.state),
-  },
+  { title: 'STATE', cell: (lease) => statusOf(lease, nowMs).text, style: (lease) => toneStyles[statusOf(lease, nowMs).tone] },
+  { title: 'CLEANUP', cell: (lease) => (lease.expired ? deletionText(lease.expired.cleanupAt, nowMs) : statusOf(lease, nowMs).why) },
   { title: 'PROJECT', optional: 2, cell: (lease) => lease.project },
   { title: 'PROVIDER', optional: 3, cell: (lease) => lease.provider },
   { title: 'OWNER', optional: 5, cell: (lease) => lease.ownerName ?? lease.owner },
@@ -87,7 +50,6 @@ export const leaseColumns = (nowMs: number, isEndless: (lease: LeaseView) => boo
   },
   { title: 'CREATED', optional: 1, cell: (lease) => relative(lease.createdAt, nowMs) },
   { title: 'ENDS', cell: (lease) => (isEndless(lease) ? 'never' : relative(hasEnded(lease) ? lease.endedAt : lease.expiresAt, nowMs)) },
-  { title: 'KEEP', cell: (lease) => (lease.keep ? 'keep' : '') },
 ]
 
 const reuseCell = (reuse: string, folder: () => string | null): string =>
@@ -147,13 +109,12 @@ export const personText = ({ id, cleanup: { state, retryAt, removalID } }: Lease
 export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails = {}): string => {
   const now = cli.io.now()
   const { cleanup } = lease
-  // An expired lease stays active until the first delete call is made.
-  const isExpired = lease.state === 'active' && cleanup.state !== 'none' && Date.parse(lease.expiresAt) <= now
+  const status = statusOf(lease, now)
   return cli.fields([
     ['id', lease.id],
     ['slug', lease.slug],
     ['reuse name', lease.reuse ?? null],
-    ['state', isExpired || lease.expired ? 'active (expired, not deleted yet)' : lease.state],
+    ['state', status.text],
     ['project', lease.project],
     ['owner', lease.ownerName ?? lease.owner],
     ['provider', `${lease.provider} (backend ${lease.backend})`],
@@ -186,7 +147,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails 
     ['access warning', lease.accessWarning],
     ['warning', lease.warning],
     ['waiting', lease.waitsUntil === undefined ? null : waitText(Date.parse(lease.waitsUntil))],
-    ['cleanup', cleanup.state === 'none' && cleanup.foundAgain.length === 0 ? null : cleanupText(lease)],
+    ['cleanup', status.why ?? null],
     ['cleanup attempts', cleanup.attempts > 0 ? cleanup.attempts : null],
     ['cleanup error', cleanup.error],
     ['cleanup retry', time(cleanup.retryAt, now)],

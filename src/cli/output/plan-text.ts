@@ -8,15 +8,6 @@ import { noProject } from '../../model/sweep/plans.ts'
 
 const isOutdated = ({ state, warning }: PlanView): boolean => state === 'dropped' && warning !== undefined
 
-const became = (plan: PlanView, target: string): string => {
-  if (plan.state === 'waiting' || isOutdated(plan)) return ''
-  const hold = plan.held.find((one) => one.target === target)
-  if (hold !== undefined) return `dropped: blocked by ${hold.by}`
-  if (plan.dropped.includes(target)) return 'dropped: changed since planning'
-  if (plan.project === noProject && plan.pending.includes(target)) return 'not started yet'
-  return plan.pending.includes(target) ? 'waiting for a complete listing of its location' : 'started'
-}
-
 const nextStep = (plan: PlanView): string => {
   if (plan.project === noProject && plan.state === 'waiting')
     return `Approve: leasehold swarm apply --approve ${shortPlanId(plan.id)} --reason TEXT   (resources that change before then are skipped)`
@@ -34,20 +25,20 @@ const nextStep = (plan: PlanView): string => {
 
 export const describePlan = (cli: Cli, plan: PlanView): string => {
   const now = cli.io.now()
-  const head = `${plan.id}\n${plan.state}: ${counted(plan.removals.length, 'removal')} ${plan.project === noProject ? 'by prune' : `on backend ${plan.project}/${plan.backend}`} (${printable(plan.scope)}), out of ${plan.oursInScope} managed groups in that scope\n`
+  const head = `${plan.id}\n${plan.status?.text ?? plan.state}: ${counted(plan.removals.length, 'removal')} ${plan.project === noProject ? 'by prune' : `on backend ${plan.project}/${plan.backend}`} (${printable(plan.scope)}), out of ${plan.oursInScope} managed groups in that scope\n`
   const made = `created by ${printable(plan.madeByName ?? plan.madeBy)} ${relative(plan.madeAt, now)}${plan.why === null ? '' : `: ${printable(plan.why)}`}\n`
   const approval =
     plan.approvedBy === null
       ? ''
       : `approved by ${printable(plan.approvedBy)} ${relative(plan.approvedAt, now)}${plan.approvalReason ? `: ${printable(plan.approvalReason)}` : ''}\n`
   const each = plan.removals.map((one) => {
-    const what = became(plan, one.target)
+    const what = [one.status?.text, one.status?.why].filter(Boolean).join(', ')
     const seen = `${one.rule}; seen ${one.timesSeen}x, first ${relative(one.firstSeenAt, now)}`
     const proof = [one.why ?? [], one.proof]
       .flat()
       .map((fact) => `      ${printable(fact)}\n`)
       .join('')
-    return `  ${printable(one.target)}  ${printable(one.name)}  ${seen}${what === '' ? '' : `  [${what}]`}\n${proof}`
+    return `  ${printable(one.target)}  ${printable(one.name)}  ${seen}${what === '' ? '' : `  [${printable(what)}]`}\n${proof}`
   })
   const outdated = isOutdated(plan) ? `${printable(plan.warning ?? '')}\n` : ''
   return `${head}${outdated}${made}${approval}${each.join('')}${nextStep(plan)}\n`

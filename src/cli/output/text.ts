@@ -1,3 +1,4 @@
+import type { ShownStatus } from '../../model/wire/index.ts'
 import { styleText } from 'node:util'
 import { briefDuration } from '../../lib/duration.ts'
 import { printable } from '../../lib/printable.ts'
@@ -35,6 +36,8 @@ export const readableTimes = (text: string, nowMs: number): string =>
 /** Fields for several values under one label. */
 export const labelled = (label: string, values: readonly string[]): [string, string][] =>
   values.map((value, at) => [at === 0 ? label : '', value])
+
+export const toneStyles: Record<ShownStatus['tone'], Style> = { good: 'green', busy: 'yellow', warn: 'yellow', bad: 'red', over: 'dim' }
 
 export const stateStyle = (state: string): Style | null => {
   if (['active', 'busy', 'idle', 'ok', 'ready', 'running'].includes(state)) return 'green'

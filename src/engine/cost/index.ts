@@ -1,7 +1,7 @@
 /** What machines cost now and in a period. Only stored prices are read. */
 import { steadyNow } from '../../lib/clock.ts'
 import { iso } from '../../lib/iso-time.ts'
-import { machineKinds, monthStart, sumByCurrency, usageRows } from '../../model/cost.ts'
+import { byCost, machineKinds, monthStart, sumByCurrency, usageRows } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { Costs, CostTotal, MachineKind, RunningTotal, UsageView } from '../../model/wire/index.ts'
 import { machineTimes, orphanSums, type HourlySum } from '../../store/costs.ts'
@@ -21,18 +21,22 @@ const totalOf = (sums: readonly (HourlySum & { hosted?: number })[]): CostTotal 
 })
 
 const mostOwners = 100
-const largest = ({ perHour }: CostTotal): number => Math.max(0, ...perHour.map(({ amount }) => amount))
 
-const runningOf = (sums: readonly MachineSum[]): RunningTotal => ({
-  ...totalOf(sums),
-  byKind: (Object.keys(machineKinds) as MachineKind[])
-    .map((kind) => ({ kind, ...totalOf(sums.filter((one) => one.kind === kind)) }))
-    .filter(({ count }) => count > 0),
-  byOwner: [...Map.groupBy(sums, ({ project, owner }) => JSON.stringify([project, owner])).values()]
-    .map((some) => ({ project: (some[0] as MachineSum).project, owner: (some[0] as MachineSum).owner, ...totalOf(some) }))
-    .toSorted((a, b) => largest(b) - largest(a) || b.count - a.count || `${a.project}/${a.owner}`.localeCompare(`${b.project}/${b.owner}`))
-    .slice(0, mostOwners),
-})
+const runningOf = (sums: readonly MachineSum[]): RunningTotal => {
+  const owners = [...Map.groupBy(sums, ({ project, owner }) => JSON.stringify([project, owner])).values()].map((some) => ({
+    project: (some[0] as MachineSum).project,
+    owner: (some[0] as MachineSum).owner,
+    ...totalOf(some),
+  }))
+  const ordered = owners.toSorted((a, b) => b.count - a.count || `${a.project}/${a.owner}`.localeCompare(`${b.project}/${b.owner}`))
+  return {
+    ...totalOf(sums),
+    byKind: (Object.keys(machineKinds) as MachineKind[])
+      .map((kind) => ({ kind, ...totalOf(sums.filter((one) => one.kind === kind)) }))
+      .filter(({ count }) => count > 0),
+    byOwner: byCost(ordered, ({ perHour }) => perHour).slice(0, mostOwners),
+  }
+}
 
 const sumCosts = (store: Store, project: string | null): Promise<Costs> =>
   store.read(async (session) => {
@@ -40,9 +44,12 @@ const sumCosts = (store: Store, project: string | null): Promise<Costs> =>
     const priced = sums.filter(({ leased, currency }) => leased && currency !== null)
     const count = Math.max(await countLiveLeases(session, project), countOf(priced))
     const total = runningOf(sums.filter(({ running }) => running))
+    const orphans = await orphanSums(session, project)
+    const dismissed = orphans.filter((sum) => sum.dismissed)
     return {
       leases: { count, unknown: count - countOf(priced), perHour: sumByCurrency(priced) },
-      orphans: totalOf(await orphanSums(session, project)),
+      orphans: totalOf(orphans.filter((sum) => !sum.dismissed)),
+      ...(dismissed.length > 0 && { dismissedOrphans: totalOf(dismissed) }),
       running: { ...total, byOwner: await withOwnerNames(session, total.byOwner) },
     }
   })

@@ -11,6 +11,8 @@ import { keepsFiles } from '../../model/lease/stopped.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { getLease } from '../leases/find.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import { withStatus } from '../leases/status.ts'
 import { callOnBox, hasLost } from '../leases/stopped.ts'
 import { loadRemovals } from '../remove/load.ts'
 import { dueFactsOf } from './due.ts'
@@ -57,7 +59,7 @@ const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
 }
 
 /** Also checks whether its hold or freeze still applies, because nothing updates a blocked removal until the next cleanup. */
-export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
+const asItIsNow = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
   const lease = asClaimed(runtime, recorded)
   const { state, removalID, heldBy, needsPerson } = lease.cleanup
   if (state === 'none') return withExpiry(runtime, lease)
@@ -66,6 +68,14 @@ export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): 
   if (work === undefined) return lease
   const remaining = blockedBy(work.target, work.holds, work.frozenScopes)
   return { ...lease, cleanup: { ...lease.cleanup, heldBy: remaining ?? `${heldBy}, which has ended` } }
+}
+
+export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
+  const lease = await asItIsNow(runtime, recorded)
+  if (lease === recorded) return lease
+  const { store } = runtime.context
+  const now = await store.now()
+  return withStatus(lease, await store.read((session) => readObstacles(session, now)), now)
 }
 
 /** @throws LeaseholdError not_found */

@@ -1,13 +1,19 @@
 /** Lists the running machines, each under a name that resolves to it. */
 import { iso } from '../../lib/iso-time.ts'
 import { comparedByEnd, storedPrice } from '../../model/cost.ts'
-import type { MachineView } from '../../model/wire/index.ts'
+import type { MachineView, ShownStatus, UnverifiedView } from '../../model/wire/index.ts'
+import { listFindings } from '../../store/findings.ts'
+import { leasesByIds } from '../../store/leases.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import { withStatus } from '../leases/status.ts'
+import { leaseViews } from '../leases/views.ts'
 import { activeHolds, listFreezes } from '../../store/holds.ts'
 import type { Session } from '../../store/store.ts'
 import { withOwnerNames } from '../../store/owner-names.ts'
-import { listMachineRows, matchingSums, type Blocked, type MachineFilter, type MachineRow } from '../../store/running.ts'
+import { dismissedOrphans } from '../../store/costs.ts'
+import { listMachineRows, machinesNamed, matchingSums, type Blocked, type MachineFilter, type MachineRow } from '../../store/running.ts'
 import { existingBearers } from '../../store/slugs.ts'
-import { requireFull, type Actor } from '../actor.ts'
+import { listedProject, requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown } from '../reports/validate-filters.ts'
 import { withMachineForecasts, type ForecastRow } from './list-forecasts.ts'
@@ -49,6 +55,55 @@ const pageByEnd = async (read: ReadPage, count: () => Promise<number>, { offset,
   return [...page, ...untimed.slice(Math.max(0, skipped - others))].slice(0, limit)
 }
 
+const dismissed: ShownStatus = { code: 'dismissed', text: 'orphaned, dismissed', tone: 'over' }
+
+/** By resource key, for the machines whose kind alone would mislead. */
+const readStatuses = async (session: Session, rows: readonly MachineRow[], now: number): Promise<Map<string, ShownStatus>> => {
+  const leased = rows.filter((row) => (row.kind === 'lease' || row.kind === 'held') && row.stray_key === null)
+  const orphans = rows.filter(({ kind }) => kind === 'orphan').map(({ subject }) => subject)
+  const obstacles = await readObstacles(session, now)
+  const leases = await leaseViews(
+    session,
+    await leasesByIds(
+      session,
+      leased.map(({ subject }) => subject),
+    ),
+  )
+  const ofLeases = new Map(leases.map((lease) => [lease.id, withStatus(lease, obstacles, now).status]))
+  const statuses = new Map((await dismissedOrphans(session, orphans)).map((target) => [target, dismissed]))
+  for (const row of leased) {
+    const status = ofLeases.get(row.subject)
+    if (status?.tone === 'warn' || status?.tone === 'bad') statuses.set(row.resource_key, status)
+  }
+  return statuses
+}
+
+const mostUnverified = 500
+
+/**
+ * The resources that may be running although no machine is recorded for them.
+ * @param untracked the count from the last sweeps, which includes the resources of `untracked` findings
+ */
+export const listUnverified = (
+  { store }: EngineContext,
+  actor: Actor,
+  { project, untracked }: { project: string | undefined; untracked: number },
+): Promise<UnverifiedView[]> =>
+  store.read(async (session) => {
+    const codes = untracked > 0 ? ['contradiction'] : ['contradiction', 'untracked']
+    const filter = {
+      project: listedProject(actor, project),
+      state: 'open',
+      dismissedAsResolved: true,
+      codes,
+      limit: mostUnverified,
+    } as const
+    const findings = (await listFindings(session, filter)).filter((row) => row.target_type === 'resource')
+    const byTarget = new Map(findings.map((row) => [row.target_id, row]))
+    for (const machine of await machinesNamed(session, filter.project, [...byTarget.keys()])) byTarget.delete(machine.resource_key)
+    return [...byTarget].map(([target, { id, backend }]) => ({ target, findingID: id, backend }))
+  })
+
 /** The machines that `costs.running` counts. @throws LeaseholdError forbidden, not_found */
 export const listMachines = async (
   context: EngineContext,
@@ -71,8 +126,10 @@ export const listMachines = async (
   const page = await (filter.sort === 'end' ? pageByEnd(read, count, filter) : read(filter))
   const rows = await store.read((session) => withOwnerNames(session, page))
   const sole = await soleBearers(context, actor, rows, now)
+  const statuses = await store.read((session) => readStatuses(session, rows, now))
   return rows.map((row) => ({
     kind: row.kind,
+    ...(statuses.has(row.resource_key) && { status: statuses.get(row.resource_key) as ShownStatus }),
     name: row.stray_key ?? (sole.has(row.subject) ? row.name : row.subject),
     title: row.name,
     endedBy: row.forecast.brief,

@@ -24,8 +24,7 @@ import { leaseToken } from '../identity/lease-token.ts'
 import { companionsOf, conditionsOf, marked } from '../reports/marks.ts'
 import { leaseNotFound, resolveLease, resolveName } from './name.ts'
 import { leaseViews } from './views.ts'
-import { holdAmong, type HoldFacts } from '../../model/removal/blocks.ts'
-import { resourceKey } from '../../model/removal/identity.ts'
+import { leaseBlocks, withStatus } from './status.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 
 /** @throws LeaseholdError forbidden */
@@ -42,7 +41,8 @@ export const getLease = async (context: EngineContext, actor: Actor, key: string
     for (let read = 1; ; read++) {
       const row = await resolveLease(session, actor, key, now, 'read')
       const [view] = await leaseViews(session, [row])
-      if (read === mostReads || (await leaseById(session, row.id))?.state === row.state) return view as LeaseView
+      if (read === mostReads || (await leaseById(session, row.id))?.state === row.state)
+        return withStatus(view as LeaseView, await readObstacles(session, now), now)
     }
   })
 }
@@ -87,12 +87,6 @@ const filterOf = async (context: EngineContext, session: Session, actor: Actor, 
   }
 }
 
-const isHeld = (lease: LeaseView, holds: readonly HoldFacts[]): boolean => {
-  const { id, instanceID, project, scope, provider, location, cloudID } = lease
-  const resourceKeys = location === null || cloudID === null ? [] : [resourceKey(provider, location, cloudID)]
-  return isLive(lease.state) && holdAmong(holds, { resourceKeys, instanceId: instanceID, leaseId: id, project, scope }) !== undefined
-}
-
 export const listLeases = async (context: EngineContext, actor: Actor, input: ListInput): Promise<LeaseView[]> => {
   const now = await context.store.now()
   return context.store.read(async (session) => {
@@ -106,9 +100,10 @@ export const listLeases = async (context: EngineContext, actor: Actor, input: Li
             session,
             rows.map((row) => row.instance_id),
           )
-    const { holds } = await readObstacles(session, now)
+    const obstacles = await readObstacles(session, now)
     return (await leaseViews(session, rows)).map((plain) => {
-      const view = isHeld(plain, holds) ? { ...plain, held: true } : plain
+      const isHeld = isLive(plain.state) && leaseBlocks(plain, obstacles).includes('held')
+      const view = withStatus(isHeld ? { ...plain, held: true } : plain, obstacles, now)
       const kind = kinds.get(view.instanceID)
       const perhapsKinds = companionsOf(context.providers, view.provider)
       return marked(view, shownBy(input, { ...view, kinds: kind === undefined ? null : [kind], perhapsKinds, labels: [view.labels] }))

@@ -115,8 +115,8 @@ export const approvalOf = async (session: Session, id: string): Promise<PlanAppr
 }
 
 /** An entry that the plan did not start. Older versions stored only the target. */
-export type Dropped = string | { target: string; by: string }
-export const droppedOf = (row: Pick<PlanRow, 'dropped'>): { target: string; by: string | null }[] =>
+export type Dropped = string | { target: string; by: string; isCancelled?: true }
+export const droppedOf = (row: Pick<PlanRow, 'dropped'>): { target: string; by: string | null; isCancelled?: true }[] =>
   (JSON.parse(row.dropped) as Dropped[]).map((one) => (typeof one === 'string' ? { target: one, by: null } : one))
 
 /** The hold that protected each group in this sweep, by target. */

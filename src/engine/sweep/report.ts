@@ -111,6 +111,8 @@ export const reportOf = (
       return { ...base, ...nothing, error: `the account is now ${inspection.reached}` }
     case 'inspected': {
       const { inventory } = inspection
+      // The check compares only complete cells, so a failed listing can leave it nothing to compare.
+      const isUnchecked = inspection.expected === 0 && inventory.cells.some(({ state }) => state.kind !== 'complete')
       return {
         ...base,
         scope: inspection.scope,
@@ -125,7 +127,7 @@ export const reportOf = (
           pageChain: inspection.listing.pageChains.get(cellKey(cell.location, cell.kind)) ?? null,
           probe: probes?.get(cellKey(cell.location, cell.kind)) ?? null,
         })),
-        guard: guardText(inventory.guard),
+        guard: isUnchecked && inventory.guard.kind === 'passed' ? 'none' : guardText(inventory.guard),
         counts: {
           listed: inventory.resources,
           expected: inspection.expected,

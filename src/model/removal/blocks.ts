@@ -1,5 +1,6 @@
 /** Holds, freezes and installation stops. Each blocks every deletion in its range (I10). */
 import { isIssuedAfter, type Stop } from '../installation/stop.ts'
+import type { Block } from '../status/lease.ts'
 
 export interface HoldFacts {
   id: string
@@ -41,6 +42,12 @@ export const holdAmong = <H extends HoldFacts>(holds: readonly H[], on: HoldTarg
   check('scope', on.scope)
   return holds[first]
 }
+
+/** Whether a hold and a freeze cover these targets now. */
+export const blocksOn = (on: HoldTargets, all: { holds: readonly HoldFacts[]; frozenScopes: readonly (string | Stop)[] }): Block[] => [
+  ...(holdAmong(all.holds, on) ? (['held'] as const) : []),
+  ...(all.frozenScopes.some((scope) => scope === '*' || scope === on.scope) ? (['frozen'] as const) : []),
+]
 
 export interface RemovalTarget {
   /** The `resourceKey` of every known member. */

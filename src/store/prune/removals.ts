@@ -2,6 +2,7 @@
 import type { Selectable } from 'kysely'
 import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { isRoutine, type PruneRemoval, type PruneRemovalBody } from '../../model/prune/sweep/unit.ts'
+import { rowsIn } from '../bulk.ts'
 import type { PruneRemovalsTable } from '../schema/prune.ts'
 import type { Session, Tx } from '../store.ts'
 
@@ -78,6 +79,10 @@ export const prunedByApplication = async (session: Session, controllerId: string
     .execute()
   return rows.map(({ application, n }) => ({ application, count: Number(n) }))
 }
+
+/** Oldest first. */
+export const pruneRemovalsOfReleases = async (session: Session, releases: readonly string[]): Promise<PruneRemoval[]> =>
+  (await rowsIn(session, 'prune_removals', 'release_name', releases, { order: ['opened_at', 'id'] })).map(removalOf)
 
 /** The newest 50, newest first. @param key a removal, an application, a release, or `swarm/CLUSTER/RELEASE` */
 export const pruneRemovalsNamed = async (session: Session, key: string): Promise<PruneRemoval[]> => {

@@ -123,7 +123,7 @@ withDocker('a Docker box without preparation', () => {
     await dockerAt(engine.host)('kill', cloudID)
     expect(await ended).toMatchObject({ status: 137, err: expect.stringContaining('its container was killed') })
     expect(await box.cli(['status', 'k', '--wait'])).toMatchObject({ status: 1, err: expect.stringContaining('its container was killed') })
-    expect((await box.cli(['list'])).out).toContain('active (no access)')
+    expect((await box.cli(['list'])).out).toContain('active, no access')
     expect((await box.cli(['stop', 'k'])).status).toBe(0)
   })
 })

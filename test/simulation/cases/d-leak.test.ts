@@ -146,7 +146,7 @@ eachStore('leaks', (open) => {
       leaseColumns(0)
         .find((column) => column.title === 'CLEANUP')
         ?.cell(await view(lease.id)),
-    ).toBe(`deleted; a copy or leftover with its tags needs review: ${found}`)
+    ).toBe(`a copy or leftover with its tags needs review: ${found}`)
     // Control: really gone.
     expect((await view(other.id)).cleanup.foundAgain).toEqual([])
     expect(isHistory(await view(other.id))).toBe(true)

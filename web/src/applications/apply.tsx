@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { ApplicationPlanView, DiffView, PlanEntryView } from '../../../src/model/wire/swarm.ts'
-import { Action } from '../action.tsx'
+import { Action } from '../dialog.tsx'
 import { ApiError, at, call, type Loaded } from '../api.ts'
 import { sentence } from '../format.ts'
 import { Badge, Load, Notice, Table, type Columns } from '../ui.tsx'

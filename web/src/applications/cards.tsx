@@ -3,7 +3,9 @@ import type { JSX } from 'preact'
 import type { PruneSweepView } from '../../../src/model/wire/prune.ts'
 import type { ApplicationView, HistoryView } from '../../../src/model/wire/swarm.ts'
 import { ruleTexts } from '../../../src/model/prune/sweep/rules.ts'
-import { at, useData } from '../api.ts'
+import type { HoldView } from '../../../src/model/wire/index.ts'
+import { AddHold, LiftHold } from '../action.tsx'
+import { at, useData, withQuery } from '../api.ts'
 import { sentence } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Empty, Load, Notice, Table, Time } from '../ui.tsx'
@@ -25,6 +27,26 @@ export const Services = ({ services }: ApplicationView['rollout']): JSX.Element 
       empty={<Empty>No service has been checked yet.</Empty>}
     />
   </Card>
+)
+
+/** @param target `swarm/CLUSTER/RELEASE` */
+export const ReleaseHold = ({ target }: { target: string }): JSX.Element => (
+  <Load from={useData<{ holds: HoldView[] }>(withQuery('/holds', { target }))}>
+    {({ holds }) =>
+      holds.length === 0 ? (
+        <AddHold type="resource" id={target} />
+      ) : (
+        holds.map((hold) => (
+          <div key={hold.id}>
+            <p>
+              <Badge text="held" /> by {hold.createdBy}: <a href={link('holds', hold.id)}>{hold.reason}</a>
+            </p>
+            <LiftHold hold={hold} />
+          </div>
+        ))
+      )
+    }
+  </Load>
 )
 
 const mostRevisions = 10
@@ -54,6 +76,9 @@ export const Commits = ({ name }: { name: string }): JSX.Element => (
   </Card>
 )
 
+/** The target of a release's unused objects has a suffix. */
+const releaseKey = (target: string): string => target.split('/', 3).join('/')
+
 const Waiting = ({ sweeps, of }: { sweeps: PruneSweepView[]; of: ApplicationView | undefined }): JSX.Element => {
   const itemsOf = ({ items }: PruneSweepView): PruneSweepView['items'] =>
     items.filter(({ application, stage }) => (!of || application === of.name) && stage !== 'gone' && stage !== 'withdrawn')
@@ -71,7 +96,9 @@ const Waiting = ({ sweeps, of }: { sweeps: PruneSweepView[]; of: ApplicationView
       <Table
         rows={own.flatMap(itemsOf)}
         columns={{
-          Release: ({ release, application }) => (of || !application ? release : `${release} of ${application}`),
+          Release: ({ release, application, target }) => (
+            <a href={link('resources', releaseKey(target))}>{of || !application ? release : `${release} of ${application}`}</a>
+          ),
           Objects: ({ objects, volumes }) =>
             [
               ...objects.filter(({ gone }) => !gone).map(({ kind, name }) => `${kind} ${name}`),
@@ -80,6 +107,7 @@ const Waiting = ({ sweeps, of }: { sweeps: PruneSweepView[]; of: ApplicationView
           State: ({ stage }) => <Badge text={stage} />,
           Why: ({ rule, why }) => `${rule ? `${sentence(ruleTexts[rule])}. ` : ''}${sentence(why)}`,
           'Next step': ({ nextAt }) => <Time at={nextAt} />,
+          Hold: ({ target }) => <ReleaseHold target={releaseKey(target)} />,
         }}
         empty={<Empty>{isKnown ? 'Nothing waits to be pruned.' : 'Unknown until a prune sweep completes.'}</Empty>}
       />

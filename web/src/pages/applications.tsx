@@ -1,12 +1,16 @@
 /** Swarm applications: sync state, health and the diff against git. */
 import type { JSX } from 'preact'
+import { useEffect } from 'preact/hooks'
+import { faultLine } from '../../../src/model/prune/fault.ts'
 import type { ApplicationView, DiffView } from '../../../src/model/wire/swarm.ts'
-import { at, useData } from '../api.ts'
+import { at, refresh, useData } from '../api.ts'
 import { Apply, Changes } from '../applications/apply.tsx'
-import { Commits, Pruning, Services } from '../applications/cards.tsx'
-import { sentence } from '../format.ts'
+import { Commits, Pruning, ReleaseHold, Services } from '../applications/cards.tsx'
+import { readable, sentence } from '../format.ts'
 import { link } from '../route.ts'
-import { Badge, Card, Empty, Fields, Load, Notice, Page, Table, Time, type Columns } from '../ui.tsx'
+import { Badge, Card, Empty, Fields, Load, LoadPage, Notice, Page, Table, Time, type Back, type Columns } from '../ui.tsx'
+
+const back: Back = ['#/applications', 'Swarm applications']
 
 const stateColumns: Columns<Pick<ApplicationView, 'sync' | 'health' | 'drift'>> = {
   Sync: ({ sync }) => <Badge text={sync} />,
@@ -43,10 +47,30 @@ export const Applications = (): JSX.Element => {
   )
 }
 
+/** An apply runs after its dialog has closed, so the page reports its progress and its failure. */
+const ApplyNotice = ({ request, ended, sync, drift }: ApplicationView): JSX.Element | null => {
+  useEffect(() => {
+    if (!request) return undefined
+    const timer = setInterval(refresh, 2000)
+    return () => clearInterval(timer)
+  }, [request?.id])
+  if (request) return <Notice tone="busy">{request.by} requested an apply, which has not finished.</Notice>
+  const isDone = sync === 'synced' && drift !== 'detected'
+  if (!ended || isDone || ended.outcome === 'applied' || ended.outcome === 'unchanged') return null
+  return (
+    <Notice tone="bad">
+      <span>
+        <strong>{ended.outcome === 'failed' ? 'The last apply failed' : 'Nothing was applied'}</strong> <Time at={ended.endedAt} />, for the
+        request of {ended.by}: {readable(ended.text)}
+      </span>
+    </Notice>
+  )
+}
+
 export const Application = ({ name }: { name: string }): JSX.Element => {
   const diff = useData<{ diff: DiffView }>(at`/prune/applications/${name}/diff`)
   return (
-    <Load from={useData<{ application: ApplicationView }>(at`/prune/applications/${name}`)}>
+    <LoadPage back={back} from={useData<{ application: ApplicationView }>(at`/prune/applications/${name}`)}>
       {({
         application,
         application: { rollout, request, ended, drift, source, commit, error, policy, releases, swarm, sync, health, syncedAt },
@@ -54,11 +78,20 @@ export const Application = ({ name }: { name: string }): JSX.Element => {
         <Page
           title={name}
           badge={sync}
-          back={['#/applications', 'Swarm applications']}
+          back={back}
           actions={!request && (sync !== 'synced' || drift === 'detected') && <Apply name={name} />}
         >
-          {request && <Notice tone="busy">{request.by} requested an apply, which has not finished.</Notice>}
-          {error && <Notice tone="warn">{sentence(error)}</Notice>}
+          <ApplyNotice {...application} />
+          {error && (
+            <Notice tone="warn">
+              <div>
+                {sentence(error)}
+                {application.faults.map((fault) => (
+                  <p class="mono">{faultLine(fault)}</p>
+                ))}
+              </div>
+            </Notice>
+          )}
           <Card title="Details">
             <Fields
               of={{
@@ -86,6 +119,7 @@ export const Application = ({ name }: { name: string }): JSX.Element => {
                 ...stateColumns,
                 Revision: ({ revision }) => revision,
                 Note: ({ healthReason }) => healthReason,
+                Hold: ({ release }) => application.clusterId && <ReleaseHold target={`swarm/${application.clusterId}/${release}`} />,
               }}
               empty={<Empty>No release has been planned yet.</Empty>}
             />
@@ -96,6 +130,6 @@ export const Application = ({ name }: { name: string }): JSX.Element => {
           <Commits key={releases.map(({ revision }) => revision).join()} name={name} />
         </Page>
       )}
-    </Load>
+    </LoadPage>
   )
 }

@@ -4,14 +4,33 @@ import type { BackendView, SweepView } from '../../../src/model/wire/index.ts'
 import { untrackedTexts } from '../../../src/model/sweep/untracked-text.ts'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import { Freeze } from '../action.tsx'
+import { BlocksOf } from '../alerts.tsx'
 import { at, useData, withQuery } from '../api.ts'
 import { SweepNow } from '../daily-actions.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
 import { quoted, sentence, shortPlanId } from '../format.ts'
 import { link } from '../route.ts'
-import { Badge, Card, Empty, Fields, Json, Load, NotFound, Notice, Page, Table, Time, type Columns } from '../ui.tsx'
+import {
+  Badge,
+  Card,
+  Empty,
+  Fields,
+  Json,
+  Load,
+  LoadPage,
+  NotFound,
+  Notice,
+  Page,
+  StatusCell,
+  Table,
+  Time,
+  type Back,
+  type Columns,
+} from '../ui.tsx'
 
-const back: [string, string] = ['#/backends', 'Backends']
+const back: Back = ['#/backends', 'Backends']
+
+const ownOnlyText = 'Sweeps list only Leasehold\'s own resources, so "clean" says nothing about those of other tools.'
 
 const sweepsOf = ({ project, name }: Pick<BackendView, 'project' | 'name'>, limit: number): string =>
   withQuery('/sweeps', { project, backend: name, limit })
@@ -27,13 +46,15 @@ const LastSweep = ({ backend }: { backend: BackendView }): JSX.Element => {
       <Badge text={sweep.outcome ?? sweep.state} /> <Time at={sweep.endedAt} />
       <small class="muted">
         {sweep.mode} mode, {covered(sweep)}
+        {Boolean(sweep.untracked?.count) && `, ${sweep.untracked?.count} untracked`}
       </small>
     </>
   )
 }
 
 export const Backends = (): JSX.Element => (
-  <Page title="Backends" lead="A backend is an account of a provider. Sweeps list it for orphans." actions={<ProjectChoice />}>
+  <Page title="Backends" lead={`A backend is an account of a provider. ${ownOnlyText}`} actions={<ProjectChoice />}>
+    <BlocksOf />
     <section class="card">
       <Load from={useList<{ backends: BackendView[] }>('/backends')}>
         {({ backends }) => (
@@ -45,6 +66,7 @@ export const Backends = (): JSX.Element => (
                   <a href={link('backends', project, name)}>{name}</a> {isDefault && <Badge text="default" />}
                 </>
               ),
+              State: StatusCell,
               Project: ({ project }) => project,
               Provider: ({ provider }) => provider,
               Account: ({ scope }) => scope && <code>{scope}</code>,
@@ -131,28 +153,30 @@ export const Backend = ({ project, name }: { project: string; name: string }): J
   const latest = sweeps.data?.sweeps[0]
   const command = `leasehold sweep --backend ${quoted(name)} --project ${quoted(project)}`
   return (
-    <Load from={useData<{ backends: BackendView[] }>(withQuery('/backends', { project }))}>
+    <LoadPage back={back} from={useData<{ backends: BackendView[] }>(withQuery('/backends', { project }))}>
       {({ backends }) => {
         const backend = backends.find((one) => one.name === name)
         if (!backend) return <NotFound what="backend" />
         return (
           <Page
             title={name}
+            badge={backend.status}
             back={back}
             actions={
               <>
                 <SweepNow backend={backend} />
-                {backend.scope && <Freeze scope={backend.scope} />}
+                {backend.scope && <Freeze scope={backend.scope} name={name} />}
               </>
             }
           >
+            <BlocksOf place={{ project, backend: name, scope: backend.scope }} />
             <Card title="Details">
               <Fields of={{ Provider: backend.provider, Project: project, Account: backend.scope && <code>{backend.scope}</code> }} />
               <Json title="Settings" value={backend.config} />
             </Card>
             {latest && <Coverage sweep={latest} />}
             {latest && <Untracked sweep={latest} />}
-            <Card title="Recent sweeps">
+            <Card title="Recent sweeps" aside={<small class="muted">{ownOnlyText}</small>}>
               <Load from={sweeps}>
                 {(data) => (
                   <Table rows={data.sweeps} columns={sweepColumns} empty={<Empty command={command}>No sweep has run yet.</Empty>} />
@@ -162,16 +186,17 @@ export const Backend = ({ project, name }: { project: string; name: string }): J
           </Page>
         )
       }}
-    </Load>
+    </LoadPage>
   )
 }
 
 export const Sweep = ({ id }: { id: string }): JSX.Element => (
-  <Load from={useData<{ sweep: SweepView }>(at`/sweeps/${id}`)}>
+  <LoadPage back={back} from={useData<{ sweep: SweepView }>(at`/sweeps/${id}`)}>
     {({ sweep }) => (
       <Page
         title={`Sweep of ${sweep.backend}`}
         badge={sweep.outcome ?? sweep.state}
+        lead={sweep.outcome === 'clean' && ownOnlyText}
         back={[link('backends', sweep.project, sweep.backend), sweep.backend]}
       >
         {[sweep.error, ...sweep.why].map((text) => text && <Notice tone="warn">{sentence(text)}</Notice>)}
@@ -181,9 +206,10 @@ export const Sweep = ({ id }: { id: string }): JSX.Element => (
             of={{
               Ended: <Time at={sweep.endedAt} />,
               Mode: sweep.mode,
-              'Sanity check': sweep.guard,
+              'Sanity check': sweep.guard === 'none' ? 'not run, because the listing is incomplete' : sweep.guard,
               'Resources listed': sweep.counts.listed,
-              'Machines seen': `${sweep.counts.seen} of ${sweep.counts.expected} expected`,
+              'Machines seen':
+                sweep.guard !== 'none' && `${sweep.counts.seen} of ${sweep.counts.expected} expected in the complete listings`,
               Plan: sweep.plan?.id && <a href={link('plans', sweep.plan.id)}>{shortPlanId(sweep.plan.id)}</a>,
             }}
           />
@@ -196,5 +222,5 @@ export const Sweep = ({ id }: { id: string }): JSX.Element => (
         <Untracked sweep={sweep} />
       </Page>
     )}
-  </Load>
+  </LoadPage>
 )

@@ -5,21 +5,36 @@ import { online, useData, withQuery } from '../api.ts'
 import { Choice, ProjectChoice, Search } from '../filters.tsx'
 import { sentence, words } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
-import { Badge, Card, Empty, Fields, Json, Load, NotFound, Page, Table, Time, type Columns } from '../ui.tsx'
+import { Badge, Card, Empty, Fields, Json, Load, LoadPage, NotFound, Page, Table, Time, type Back, type Columns } from '../ui.tsx'
 
 const pageSize = 50
+
+type Target = EventView['targets'][number]
+
+const targetText = ({ type, id, name }: Target): string => {
+  if (type === 'scope') return id === '*' ? 'all accounts' : `account ${name}`
+  if (type === 'resource') return `resource ${id.split('/').slice(2).join('/')}`
+  return name.length > 30 && name === id ? type : `${type === 'instance' ? 'box' : type} ${name}`
+}
 
 const Targets = ({ targets }: Pick<EventView, 'targets'>): JSX.Element => (
   <span class="tags">
     {targets.map((target) => {
-      const [address, text] = [
-        linkOfTarget(target),
-        target.name.length > 30 && target.name === target.id && target.type !== 'resource' ? target.type : `${target.type} ${target.name}`,
-      ]
-      return address ? <a href={address}>{text}</a> : <span>{text}</span>
+      const address = linkOfTarget(target)
+      return address ? <a href={address}>{targetText(target)}</a> : <span>{targetText(target)}</span>
     })}
   </span>
 )
+
+/** An orphan's events also name the box that it was created for, which may be in use with another machine. */
+const subjectsOf = (event: EventView): Target[] => {
+  const subject = subjectOf(event)
+  const resources = event.targets.filter(({ type }) => type === 'resource')
+  const isLeased = event.targets.some(({ type }) => type === 'lease')
+  return resources.length > 0 && !isLeased ? resources : event.targets.filter((target) => target === subject)
+}
+
+const back: Back = ['#/events', 'Events']
 
 const columns: Columns<EventView> = {
   When: ({ at, seq }) => (
@@ -29,7 +44,7 @@ const columns: Columns<EventView> = {
   ),
   Level: ({ level }) => <Badge text={level} />,
   Event: ({ message }) => sentence(message),
-  About: (event) => <Targets targets={event.targets.filter((target) => target === subjectOf(event))} />,
+  About: (event) => <Targets targets={subjectsOf(event)} />,
   By: ({ actor }) => actor,
 }
 
@@ -48,15 +63,15 @@ const levels = { '': 'All levels', error: 'Errors', warning: 'Warnings', info: '
 export const Events = (): JSX.Element => {
   const { target, code, level, before, project } = route.use().query
   const loaded = useData<{ events: EventView[] }>(
-    withQuery('/events', { target, code, level, project, before: before ?? 'newest', limit: pageSize }),
+    withQuery('/events', { target, code, level, project, before: before ?? 'newest', limit: pageSize + 1 }),
   )
-  const oldest = loaded.data?.events.at(-pageSize)
+  const oldest = loaded.data?.events[pageSize] && loaded.data.events.at(-pageSize)
   const isLive = online.use() && before === undefined
   return (
     <Page title="Events" lead={`${target ? `About ${target}. ` : ''}${isLive ? 'New events appear as they happen.' : ''}`}>
       <section class="card">
         <header class="filters">
-          <Search name="target" label="Filter events by name or id" hint="Exact name or id" />
+          <Search name="target" label="Filter events by name or id" hint="Exact name, id or cloud id" />
           <Choice name="code" label="Subject" options={subjects} />
           <Choice name="level" label="Level" options={levels} />
           <ProjectChoice />
@@ -64,7 +79,7 @@ export const Events = (): JSX.Element => {
         <Load from={loaded}>
           {({ events }) => (
             <Table
-              rows={events.toReversed()}
+              rows={events.toReversed().slice(0, pageSize)}
               columns={columns}
               empty={
                 target || code || level || project ? (
@@ -88,10 +103,10 @@ export const Events = (): JSX.Element => {
 }
 
 export const Event = ({ seq }: { seq: number }): JSX.Element => (
-  <Load from={useData<{ events: EventView[] }>(`/events?after=${seq - 1}&limit=1`)}>
+  <LoadPage back={back} from={useData<{ events: EventView[] }>(`/events?after=${seq - 1}&limit=1`)}>
     {({ events: [event] }) =>
       event?.seq === seq ? (
-        <Page title={sentence(words(event.code))} badge={event.level} back={['#/events', 'Events']} lead={sentence(event.message)}>
+        <Page title={sentence(words(event.code))} badge={event.level} back={back} lead={sentence(event.message)}>
           <Card title="Details">
             <Fields
               of={{ When: new Date(event.at).toLocaleString(), By: event.actor, Project: event.project, About: <Targets {...event} /> }}
@@ -103,5 +118,5 @@ export const Event = ({ seq }: { seq: number }): JSX.Element => (
         <NotFound what="event" />
       )
     }
-  </Load>
+  </LoadPage>
 )

@@ -9,9 +9,9 @@ import { Hourly } from '../cost.tsx'
 import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
 import { count, quoted, removalState, sentence, words } from '../format.ts'
 import { link, linkOfTarget } from '../route.ts'
-import { Badge, Card, Command, Fields, Json, Load, Page, Table, Time } from '../ui.tsx'
+import { Badge, Card, Command, Fields, Json, LoadPage, Page, Table, Time, type Back } from '../ui.tsx'
 
-const back: [string, string] = ['#/review', 'Review']
+const back: Back = ['#/review', 'Review']
 
 const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
   const { target, code, state, project, backend, quarantine, review } = finding
@@ -21,6 +21,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
   const explained = useExplanation(isMachine ? finding.id : null)
   // Whether a box can be held or discarded depends on the box, and not on a finding about it.
   const ofBox = useExplanation(isMachine && type !== 'resource' ? id : null)
+  const closedAs = review?.action === 'dismiss' ? 'dismissed' : 'resolved'
   const address = linkOfTarget(target)
   const actions = state === 'open' && (
     <>
@@ -37,7 +38,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
   return (
     <Page
       title={target.name || id}
-      badge={state === 'open' ? code : state}
+      badge={state === 'open' ? code : closedAs}
       back={back}
       lead={findingCodes[code as FindingCode]}
       actions={actions}
@@ -54,7 +55,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
             'First seen': <Time at={finding.firstSeenAt} />,
             Seen: count(finding.timesSeen, 'time'),
             'End of quarantine': quarantine && <Time at={quarantine.eligibleAt} />,
-            Resolved: finding.resolvedAt && <Time at={finding.resolvedAt} />,
+            [sentence(closedAs)]: finding.resolvedAt && <Time at={finding.resolvedAt} />,
             'Reviewed by': review && `${review.by}: ${review.reason}`,
           }}
         />
@@ -67,7 +68,9 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
 }
 
 export const Finding = ({ id }: { id: string }): JSX.Element => (
-  <Load from={useData<{ finding: FindingView }>(at`/findings/${id}`)}>{(data) => <Details {...data} />}</Load>
+  <LoadPage back={back} from={useData<{ finding: FindingView }>(at`/findings/${id}`)}>
+    {(data) => <Details {...data} />}
+  </LoadPage>
 )
 
 export const Resource = ({ id }: { id: string }): JSX.Element => {
@@ -75,14 +78,15 @@ export const Resource = ({ id }: { id: string }): JSX.Element => {
   return (
     <Page title={id} back={back} actions={<KeepButtons type={id.includes('/') ? 'resource' : 'instance'} id={id} explained={explained} />}>
       <Why explained={explained} />
-      <Receipt subject={id} />
+      {/* The receipts of a box that is in use are those of its orphans. */}
+      {explained.data?.explanation.verdict !== 'tracked' && <Receipt subject={id} />}
       <Timeline target={id} />
     </Page>
   )
 }
 
 export const Removal = ({ id }: { id: string }): JSX.Element => (
-  <Load from={useData<{ removal: RemovalView }>(at`/removals/${id}`)}>
+  <LoadPage back={back} from={useData<{ removal: RemovalView }>(at`/removals/${id}`)}>
     {({ removal }) => (
       <Page
         title={`Removal of ${removal.name}`}
@@ -116,5 +120,5 @@ export const Removal = ({ id }: { id: string }): JSX.Element => (
         <Receipt subject={id} />
       </Page>
     )}
-  </Load>
+  </LoadPage>
 )

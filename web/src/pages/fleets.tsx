@@ -6,7 +6,9 @@ import { FleetActions } from '../daily-actions.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
 import { duration, quoted, sentence } from '../format.ts'
 import { link, linkOfTarget } from '../route.ts'
-import { Badge, Card, Command, Empty, Fields, Load, NotFound, Notice, Page, Table, Tags, Time } from '../ui.tsx'
+import { Badge, Card, Command, Empty, Fields, Load, LoadPage, NotFound, Notice, Page, Table, Tags, Time, type Back } from '../ui.tsx'
+
+const back: Back = ['#/fleets', 'Fleets']
 
 const Ready = ({ fleet: { ready, size } }: { fleet: FleetView }): JSX.Element => (
   <label class="inline">
@@ -65,6 +67,7 @@ export const Fleets = (): JSX.Element => (
                   {createError && <small class="muted">Last error: {createError}</small>}
                 </>
               ),
+              Project: ({ project }) => project,
               Backend: ({ backend }) => backend,
               Ready: (fleet) => <Ready fleet={fleet} />,
               Starting: ({ coming }) => coming,
@@ -80,12 +83,12 @@ export const Fleets = (): JSX.Element => (
 )
 
 export const Fleet = ({ project, name }: { project: string; name: string }): JSX.Element => (
-  <Load from={useData<{ fleets: FleetView[] }>(withQuery('/fleets', { project }))}>
+  <LoadPage back={back} from={useData<{ fleets: FleetView[] }>(withQuery('/fleets', { project }))}>
     {({ fleets }) => {
       const fleet = fleets.find((one) => one.name === name)
       if (!fleet) return <NotFound what="fleet" />
       return (
-        <Page title={name} badge={fleet.state} back={['#/fleets', 'Fleets']} actions={<FleetActions fleet={fleet} />}>
+        <Page title={name} badge={fleet.state} back={back} actions={<FleetActions fleet={fleet} />}>
           {[fleet.createError && `last error: ${fleet.createError}`, fleet.heldWhy, fleet.setAsideWhy].map(
             (text) => text && <Notice tone="warn">{sentence(text)}</Notice>,
           )}
@@ -111,5 +114,5 @@ export const Fleet = ({ project, name }: { project: string; name: string }): JSX
         </Page>
       )
     }}
-  </Load>
+  </LoadPage>
 )

@@ -1,14 +1,17 @@
 import type { JSX } from 'preact'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
-import { Extend, Renew, Stop } from '../action.tsx'
+import { Renew, Stop } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
+import { Extend } from '../extend.tsx'
 import { expiryBlocks } from '../forecast.tsx'
 import { duration, readable, sentence } from '../format.ts'
 import { link } from '../route.ts'
-import { Card, clock, Command, Fields, Load, Notice, Page, Tags } from '../ui.tsx'
-import { shownState, stillRunning } from './leases.tsx'
+import { Card, Command, Fields, LoadPage, Notice, Page, Tags, useNow, type Back } from '../ui.tsx'
+import { canStop } from './leases.tsx'
+
+const back: Back = ['#/leases', 'Leases']
 
 const Clock = ({ name, note, left, seconds }: { name: string; note: string; left: number; seconds: number }): JSX.Element => (
   <label class="clock">
@@ -25,8 +28,8 @@ const Clock = ({ name, note, left, seconds }: { name: string; note: string; left
 
 /** `expiresAt` is the earlier clock. The coordinator can move it after its own downtime. */
 const Clocks = ({ lease }: { lease: LeaseView }): JSX.Element => {
-  const now = lease.endedAt ? Date.parse(lease.endedAt) : clock.get()
-  clock.use()
+  const current = useNow()
+  const now = lease.endedAt ? Date.parse(lease.endedAt) : current
   const left = (from: string, seconds: number): number => (Date.parse(from) - now) / 1000 + seconds
   const idle = Math.max(left(lease.lastTouchedAt, lease.idleTimeoutSeconds), left(lease.expiresAt, 0))
   return (
@@ -45,11 +48,12 @@ const Clocks = ({ lease }: { lease: LeaseView }): JSX.Element => {
 }
 
 const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
-  const { id, project, backend, fleet, endedAt, cleanup } = lease
+  const { id, project, backend, fleet, endedAt, cleanup, status } = lease
+  const isUsable = status?.code === 'active' || status?.code === 'provisioning'
   const explained = useExplanation(id)
   const forecast = explained.data?.explanation.forecast
-  const blocks = endedAt ? [] : expiryBlocks(forecast)
-  const commands = endedAt
+  const blocks = isUsable ? expiryBlocks(forecast) : []
+  const commands = !isUsable
     ? [`explain ${id}`, `receipt ${id}`]
     : [`ssh ${id}`, `run --id ${id} -- make test`, `heartbeat ${id}`, `stop ${id}`]
   const backstop =
@@ -59,15 +63,15 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
   return (
     <Page
       title={lease.slug}
-      badge={shownState(lease, forecast)}
-      back={['#/leases', 'Leases']}
-      lead={lease.progress}
+      badge={status}
+      back={back}
+      lead={lease.progress ?? (status?.why && sentence(status.why))}
       actions={
         <>
-          {lease.state === 'active' && <Renew lease={lease} />}
-          {lease.state === 'active' && <Extend lease={lease} />}
+          {status?.code === 'active' && <Renew lease={lease} />}
+          {status?.code === 'active' && <Extend lease={lease} />}
           {cleanup.state !== 'gone' && cleanup.state !== 'returned' && <KeepButtons type="lease" id={id} explained={explained} />}
-          {(!endedAt || stillRunning(lease) === 'retained') && <Stop lease={lease} />}
+          {canStop(lease) && <Stop lease={lease} />}
         </>
       }
     >
@@ -114,5 +118,7 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
 }
 
 export const Lease = ({ id }: { id: string }): JSX.Element => (
-  <Load from={useData<{ lease: LeaseView }>(at`/leases/${id}`)}>{(data) => <Details {...data} />}</Load>
+  <LoadPage back={back} from={useData<{ lease: LeaseView }>(at`/leases/${id}`)}>
+    {(data) => <Details {...data} />}
+  </LoadPage>
 )

@@ -1,52 +1,32 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
-import { Hourly, ownerText } from '../cost.tsx'
+import { Hourly, hourlySums, ownerText } from '../cost.tsx'
 import { StopMany } from '../daily-actions.tsx'
 import { Choice, Mine, ProjectChoice, Search, useList } from '../filters.tsx'
-import { Deletion, withBlock } from '../forecast.tsx'
-import { words } from '../format.ts'
+import { Deletion } from '../forecast.tsx'
 import { changedQuery, link, route } from '../route.ts'
-import { Badge, Empty, Load, Page, Table, Time, type Columns } from '../ui.tsx'
+import { Empty, Load, Page, Status, Table, Time, type Columns } from '../ui.tsx'
 
 const pageSize = 50
 
 /** As in `leasehold list`, the default also shows the ended leases that still have a machine. */
-const filters: Record<string, Record<string, string>> = { live: { withBox: 'true' }, ended: { state: 'released,expired,failed' } }
-
-const cleanupText: Record<string, string> = {
-  none: 'no machine',
-  gone: 'deleted',
-  returned: 'returned to its fleet',
-  wiping: 'being wiped',
+const filters: Record<string, Record<string, string>> = {
+  '': { withBox: 'true' },
+  live: { state: 'provisioning,active' },
+  ended: { state: 'released,expired,failed' },
 }
-
-/** What keeps the machine of an ended lease running; null for a live lease, and if nothing does. */
-export const stillRunning = ({ endedAt, retainedAt, cleanup }: LeaseView): string | null => {
-  if (endedAt === null || cleanup.leftTo !== null || ['gone', 'returned', 'wiping', 'closed'].includes(cleanup.state)) return null
-  if (cleanup.state === 'none') return retainedAt === null ? null : 'retained'
-  return cleanup.heldBy === null ? 'being deleted' : 'held'
-}
-
-export const shownState = (lease: LeaseView, forecast = lease.forecast): string =>
-  lease.state === 'active' ? withBlock(lease.state, forecast) : (stillRunning(lease) ?? lease.state)
 
 const Ends = (lease: LeaseView): JSX.Element => {
   if (lease.forecast) return <Deletion forecast={lease.forecast} />
   if (lease.endedAt === null) return <span class="muted">no running machine</span>
-  return (
-    <>
-      <Time at={lease.endedAt} />
-      <small class="muted">
-        {isBilled(lease) ? 'still running' : (cleanupText[lease.cleanup.state] ?? `deletion ${words(lease.cleanup.state)}`)}
-      </small>
-    </>
-  )
+  return <Time at={lease.endedAt} />
 }
 
-const isBilled = (lease: LeaseView): boolean => lease.endedAt === null || stillRunning(lease) !== null
+const isBilled = ({ endedAt, status }: LeaseView): boolean =>
+  endedAt === null || ['retained', 'deleting', 'blocked', 'failing'].includes(status?.code ?? '')
 
-const canStop = (lease: LeaseView): boolean => lease.endedAt === null || stillRunning(lease) === 'retained'
+export const canStop = ({ endedAt, status }: LeaseView): boolean => endedAt === null || status?.code === 'retained'
 
 const columns: Columns<LeaseView> = {
   Lease: ({ id, slug }) => (
@@ -55,7 +35,7 @@ const columns: Columns<LeaseView> = {
       <small class="muted mono">{id}</small>
     </>
   ),
-  State: (lease) => <Badge text={shownState(lease)} />,
+  State: ({ status }) => <Status of={status} />,
   Owner: ownerText,
   Backend: ({ backend, location, machine }) => (
     <>
@@ -70,28 +50,29 @@ const columns: Columns<LeaseView> = {
 
 const sorts: Record<string, (lease: LeaseView) => string | number | undefined> = {
   Lease: ({ slug }) => slug,
-  State: (lease) => shownState(lease),
+  State: ({ status }) => status?.text,
   Owner: ownerText,
   Backend: ({ backend }) => backend,
-  Cost: (lease) => (isBilled(lease) ? lease.price?.perHour : undefined),
   Created: ({ createdAt }) => createdAt,
   Ends: ({ endedAt, forecast }) => (forecast ? forecast.deletion?.at : endedAt) ?? undefined,
 }
 
 export const Leases = (): JSX.Element => {
-  const { search, show = 'live', mine, before, project } = route.use().query
+  const { search, show = '', mine, before, project } = route.use().query
   const loaded = useList<{ leases: LeaseView[] }>('/leases', {
     search,
     ...filters[show],
     mine: mine && 'true',
     before,
     forecast: 'true',
-    limit: pageSize,
+    // One more row shows whether there is another page.
+    limit: pageSize + 1,
   })
-  const last = loaded.data?.leases[pageSize - 1]
+  const leases = loaded.data?.leases.slice(0, pageSize) ?? []
+  const last = loaded.data?.leases[pageSize] && leases.at(-1)
   const [checked, setChecked] = useState<readonly string[]>([])
   // Only leases that are shown can be stopped.
-  const selected = loaded.data?.leases.filter((lease) => checked.includes(lease.id) && canStop(lease)) ?? []
+  const selected = leases.filter((lease) => checked.includes(lease.id) && canStop(lease))
   const uncheck = (ids: readonly string[]): void => setChecked((before) => before.filter((id) => !ids.includes(id)))
   const selectable: Columns<LeaseView> = {
     Select: (lease) =>
@@ -110,7 +91,7 @@ export const Leases = (): JSX.Element => {
       <Empty>No lease matches. Try another search, or show all states.</Empty>
     ) : (
       <Empty command="leasehold warmup --ttl 1h">
-        There are no {show === 'all' ? '' : show} leases. A lease gives you a box, and deletes it when the lease ends.
+        There are no {show === 'all' ? '' : show || 'live'} leases. A lease gives you a box, and deletes it when the lease ends.
       </Empty>
     )
   return (
@@ -118,11 +99,21 @@ export const Leases = (): JSX.Element => {
       <section class="card">
         <header class="filters">
           <Search name="search" label="Search leases" hint="Search by name, id, owner or cloud id" />
-          <Choice name="show" label="States" options={{ '': 'Live', ended: 'Ended', all: 'All states' }} />
+          <Choice name="show" label="States" options={{ '': 'Live, or with a machine', live: 'Live', ended: 'Ended', all: 'All states' }} />
           <ProjectChoice />
           <Mine />
         </header>
-        <Load from={loaded}>{({ leases }) => <Table rows={leases} columns={selectable} sorts={sorts} empty={empty} />}</Load>
+        <Load from={loaded}>
+          {() => (
+            <Table
+              rows={leases}
+              columns={selectable}
+              sorts={sorts}
+              costOf={(lease) => (isBilled(lease) ? hourlySums(lease) : [])}
+              empty={empty}
+            />
+          )}
+        </Load>
         {(before ?? last) && (
           <footer>
             <span class="muted">Sorting applies to this page.</span>

@@ -2,18 +2,21 @@
 import type { JSX } from 'preact'
 import { machineKinds } from '../../../src/model/cost.ts'
 import type { Costs, CostTotal, MachineSort, MachineView } from '../../../src/model/wire/index.ts'
-import { NotCounted } from '../alerts.tsx'
+import { NotCounted, type LeftOut } from '../alerts.tsx'
 import { viewerOwner, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
 import { Choice, filter, Mine, ProjectChoice, Search } from '../filters.tsx'
-import { Deletion, withBlock } from '../forecast.tsx'
+import { Deletion } from '../forecast.tsx'
 import { count, sentence } from '../format.ts'
 import { changedQuery, linkOfTarget, route } from '../route.ts'
-import { Badge, Empty, Load, Notice, Page, Table, Time, type Columns, type Order } from '../ui.tsx'
+import { Badge, Empty, Load, Notice, Page, Status, Table, Time, type Columns, type Order } from '../ui.tsx'
 
 const pageSize = 50
 
-export const machineColumns: Columns<MachineView> = {
+export const MachineKind = ({ kind, status }: MachineView): JSX.Element =>
+  status ? <Status of={status} /> : <Badge text={machineKinds[kind]} />
+
+const machineColumns: Columns<MachineView> = {
   Machine: ({ subject, name, title, cloudID }) => (
     <>
       <a href={linkOfTarget(subject) ?? undefined}>{title}</a>
@@ -21,7 +24,7 @@ export const machineColumns: Columns<MachineView> = {
       {!name.endsWith(cloudID) && <small class="muted mono">{cloudID}</small>}
     </>
   ),
-  Kind: ({ kind, forecast }) => <Badge text={withBlock(machineKinds[kind], forecast)} />,
+  Kind: MachineKind,
   Owner: ownerText,
   Backend: ({ backend, location }) => (
     <>
@@ -50,8 +53,8 @@ const change = ({ column, descending }: Order): void => filter({ sort: sorts[col
 export const Machines = (): JSX.Element => {
   const { search, kind, mine, project, sort = 'cost', order = 'desc', ...rest } = route.use().query
   const [owner, offset] = [mine ? viewerOwner() : rest['owner'], Number(rest['offset']) || 0]
-  const loaded = useData<{ machines: MachineView[]; total?: CostTotal; untracked?: number; warnings?: string[] }>(
-    withQuery('/machines', { search, kind, owner, project, sort, order, offset, limit: pageSize }),
+  const loaded = useData<{ machines: MachineView[]; total?: CostTotal; warnings?: string[] } & LeftOut>(
+    withQuery('/machines', { search, kind, owner, project, sort, order, offset, limit: pageSize + 1 }),
   )
   const all = useData<{ costs: Costs }>('/costs').data?.costs.running
   const isFiltered = Boolean(search || kind || owner || project)
@@ -60,23 +63,21 @@ export const Machines = (): JSX.Element => {
   const lead = running && [`${count(running.count, 'machine')} running`, cost, unknownText(running, 'machine')].filter(Boolean).join(', ')
   const column = Object.keys(sorts).find((name) => sorts[name] === sort) ?? ''
   const sorted = { columns: Object.keys(sorts), order: { column, descending: order === 'desc' }, change }
-  const hasMore = loaded.data?.machines.length === pageSize
+  const hasMore = loaded.data?.machines[pageSize] !== undefined
   const empty =
     isFiltered || offset ? (
       <Empty>
         No running machine matches. The <a href={withQuery('#/leases', { search, show: 'all' })}>leases</a> also include deleted ones.
       </Empty>
     ) : (
-      <Empty command="leasehold warmup --ttl 1h">
-        No recorded machine is running. Clones are under <a href="#/review">Review</a>.
-      </Empty>
+      <Empty command="leasehold warmup --ttl 1h">No recorded machine is running.</Empty>
     )
   return (
     <Page title="Machines" lead={lead}>
       {loaded.data?.warnings?.map((text) => (
         <Notice tone="warn">{sentence(text)}</Notice>
       ))}
-      <NotCounted notCounted={null} untracked={loaded.data?.untracked ?? 0} />
+      <NotCounted {...loaded.data} />
       <section class="card">
         <header class="filters">
           <Search name="search" label="Search machines" hint="Search by name, owner or cloud id" />
@@ -89,7 +90,9 @@ export const Machines = (): JSX.Element => {
             </button>
           )}
         </header>
-        <Load from={loaded}>{({ machines }) => <Table rows={machines} columns={machineColumns} sorted={sorted} empty={empty} />}</Load>
+        <Load from={loaded}>
+          {({ machines }) => <Table rows={machines.slice(0, pageSize)} columns={machineColumns} sorted={sorted} empty={empty} />}
+        </Load>
         {(offset > 0 || hasMore) && (
           <footer>
             {offset > 0 && <a href={changedQuery({ offset: Math.max(0, offset - pageSize) })}>Previous</a>}

@@ -1,16 +1,25 @@
 /** The first screen shows what fails, what needs review, what costs most and what is deleted next. Totals and history follow. */
 import type { JSX } from 'preact'
 import { comparedByEnd, machineKinds } from '../../../src/model/cost.ts'
-import type { ActivityView, CostTotal, FindingView, MachineView, ReviewGroupView, StatusView } from '../../../src/model/wire/index.ts'
-import { Blocks, NotCounted, Warnings } from '../alerts.tsx'
-import { useData, withQuery, type Query } from '../api.ts'
+import type {
+  ActivityView,
+  Costs,
+  CostTotal,
+  FindingView,
+  MachineView,
+  ReviewGroupView,
+  StatusView,
+} from '../../../src/model/wire/index.ts'
+import { Blocks, NotCounted, Warnings, type LeftOut } from '../alerts.tsx'
+import { useData, withQuery, type Loaded, type Query } from '../api.ts'
 import { Chart } from '../chart.tsx'
-import { Hourly, largest, ownerText, sumsText, totalText, unknownText } from '../cost.tsx'
-import { DeletionTime, withBlock } from '../forecast.tsx'
+import { Hourly, ownerText, sumsText, totalText, unknownText } from '../cost.tsx'
+import { DeletionTime } from '../forecast.tsx'
 import { count, duration, sentence } from '../format.ts'
 import { link, linkOfTarget } from '../route.ts'
 import { Badge, Card, Empty, Links, Load, Page, Table, Time, type Columns } from '../ui.tsx'
-import { Orphans } from './review.tsx'
+import { MachineKind } from './machines.tsx'
+import { Orphans, orphanQuery } from './review.tsx'
 
 const Tile = (props: { name: string; value: string | number; note: string; href: string; alert?: boolean }): JSX.Element => (
   <a class={`card tile ${props.alert ? 'alert' : ''}`} href={props.href}>
@@ -20,29 +29,34 @@ const Tile = (props: { name: string; value: string | number; note: string; href:
   </a>
 )
 
-const Tiles = ({ status }: { status: StatusView }): JSX.Element => {
-  const { running } = status
+const orphansNote = ({ orphans, dismissedOrphans }: Costs): string => {
+  const cost = orphans.perHour.length > 0 ? `${totalText(orphans)} an hour` : 'cost unknown'
+  const dismissed = dismissedOrphans ? `${dismissedOrphans.count} ${orphans.count === 0 ? '' : 'more '}dismissed` : ''
+  if (orphans.count === 0) return dismissed || 'none found'
+  return dismissed ? `${cost}; ${dismissed}` : cost
+}
+
+/** Each tile links to the list that has the filter of its number. */
+const Tiles = ({ status, costs }: { status: StatusView; costs: Costs }): JSX.Element => {
+  const { running, orphans } = costs
   const { active = 0, provisioning = 0 } = status.counts.leases
   const { findings, oldestAgeSeconds } = status.review
-  const found = (status.findingsByCode['orphan'] ?? 0) + (status.findingsByCode['protected'] ?? 0)
-  const orphaned = running.byKind.find(({ kind }) => kind === 'orphan')
-  const waste = orphaned?.perHour.length ? `${totalText(orphaned)} an hour` : found > 0 ? 'cost unknown' : 'none found'
   return (
     <div class="tiles">
       <Tile name="Running machines" value={running.count} note="of every kind" href="#/machines" />
       <Tile
         name="Cost per hour"
         value={totalText(running)}
-        note={unknownText(running, 'machine') || 'of all running machines'}
+        note={unknownText(running, 'machine') || 'of these machines'}
         href="#/machines"
       />
-      <Tile name="Live leases" value={active + provisioning} note={`${provisioning} starting`} href="#/leases" />
-      <Tile name="Orphans" value={found} note={waste} href="#/review" alert={found > 0} />
+      <Tile name="Live leases" value={active + provisioning} note={`${provisioning} starting`} href="#/leases?show=live" />
+      <Tile name="Orphans" value={orphans.count} note={orphansNote(costs)} href="#/review?only=orphans" alert={orphans.count > 0} />
       <Tile
         name="Needs review"
         value={findings}
         note={findings > 0 ? `oldest for ${duration(oldestAgeSeconds)}` : 'no open items'}
-        href="#/review"
+        href="#/review?only=review"
         alert={findings > 0}
       />
     </div>
@@ -57,7 +71,8 @@ const Totals = ({ title, rows }: { title: string; rows: (CostTotal & { name: str
       Machines: ({ count: machines }) => machines.toLocaleString('en'),
       Cost: (total) => (total.perHour.length > 0 ? `${totalText(total)}/h` : 'unknown'),
     }}
-    sorts={{ [title]: ({ name }) => name, Machines: (total) => total.count, Cost: ({ perHour }) => largest(perHour) }}
+    sorts={{ [title]: ({ name }) => name, Machines: (total) => total.count }}
+    costOf={({ perHour }) => perHour}
   />
 )
 
@@ -103,7 +118,10 @@ const NeedsReview = (): JSX.Element => {
   const { groups: all = [] } = review.data ?? {}
   const hidden = all.slice(mostReviewRows).reduce((sum, { findings }) => sum + findings, 0)
   return (
-    <Card title="Needs review" aside={<a href="#/review">{hidden > 0 ? `${count(hidden, 'more finding')} in Review` : 'Review'}</a>}>
+    <Card
+      title="Needs review"
+      aside={<a href="#/review?only=review">{hidden > 0 ? `${count(hidden, 'more finding')} in Review` : 'Review'}</a>}
+    >
       <Load from={review}>
         {({ groups }) => (
           <Table rows={groups.slice(0, mostReviewRows)} columns={reviewColumns} empty={<Empty>No finding needs review.</Empty>} />
@@ -113,18 +131,16 @@ const NeedsReview = (): JSX.Element => {
   )
 }
 
-const MachineLink = ({ subject, title, kind, forecast }: MachineView): JSX.Element => {
-  const state = withBlock(machineKinds[kind], forecast)
-  return (
-    <>
-      <a href={linkOfTarget(subject) ?? undefined}>{title}</a> {state !== machineKinds.lease && <Badge text={state} />}
-    </>
-  )
-}
+const MachineLink = (machine: MachineView): JSX.Element => (
+  <>
+    <a href={linkOfTarget(machine.subject) ?? undefined}>{machine.title}</a>{' '}
+    {(machine.status ?? machine.kind !== 'lease') && <MachineKind {...machine} />}
+  </>
+)
 
-const MostExpensive = (): JSX.Element => (
+const MostExpensive = ({ from }: { from: Loaded<{ machines: MachineView[] }> }): JSX.Element => (
   <Card title="Most expensive machines" aside={<a href="#/machines">All</a>}>
-    <Load from={useData<{ machines: MachineView[] }>('/machines?limit=5')}>
+    <Load from={from}>
       {({ machines }) => (
         <Table
           rows={machines}
@@ -184,21 +200,22 @@ const Charts = ({ activity }: { activity: ActivityView[] }): JSX.Element => {
 
 export const Overview = (): JSX.Element => {
   const status = useData<{ status: StatusView }>('/status')
-  const orphans = useData<{ findings: FindingView[] }>('/findings?state=open&code=orphan,protected&forecast=true&limit=5')
+  const orphans = useData<{ findings: FindingView[] }>(withQuery('/findings', { ...orphanQuery, limit: 5 }))
+  const costs = useData<{ costs: Costs }>('/costs')
+  const expensive = useData<{ machines: MachineView[] } & LeftOut>('/machines?limit=5')
   const activity = useData<{ activity: ActivityView[] }>('/activity')
   return (
-    <Page title="Overview">
+    <Page title="Overview" actions={<NotCounted {...expensive.data} />}>
       <Load from={status}>
         {({ status: now }) => (
           <>
             <Blocks {...now} />
             <Warnings {...now} />
-            <NotCounted {...now} />
             <div class="stack glance">
-              <Tiles status={now} />
+              <Load from={costs}>{(data) => <Tiles status={now} {...data} />}</Load>
               <NeedsReview />
               <div class="pair">
-                <MostExpensive />
+                <MostExpensive from={expensive} />
                 <NextDeletions {...now} />
               </div>
             </div>

@@ -2,16 +2,13 @@ import type { JSX } from 'preact'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import type { PlannedRemoval, PlanView } from '../../../src/model/wire/index.ts'
 import { PlanActions } from '../action.tsx'
+import { BlocksOf } from '../alerts.tsx'
 import { at, useData } from '../api.ts'
 import { sentence, shortPlanId, words } from '../format.ts'
 import { link } from '../route.ts'
-import { Badge, Card, Fields, Load, Notice, Page, Table, Time } from '../ui.tsx'
+import { Card, Fields, LoadPage, Notice, Page, StatusCell, Table, Time, type Back } from '../ui.tsx'
 
-const stateOf = (plan: PlanView, held: string[], { target }: PlannedRemoval): string => {
-  if (held.includes(target)) return 'held'
-  if (plan.state === 'dropped' || plan.dropped.includes(target)) return 'dropped'
-  return plan.pending.includes(target) ? 'pending' : 'started'
-}
+const back: Back = ['#/review', 'Review']
 
 /** Plans of older versions have only the text. */
 const Resources = ({ removal: { members, states, restarted } }: { removal: PlannedRemoval }): JSX.Element => (
@@ -36,15 +33,17 @@ const Reason = ({ removal: { why, rule, proof, provider } }: { removal: PlannedR
 )
 
 const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
-  const held = [...plan.held.map(({ target }) => target), ...(plan.heldNow ?? [])]
+  const isOpen = ['waiting', 'approved', 'unfinished', 'failing'].includes(plan.status?.code ?? '')
+  const blocks = isOpen && <BlocksOf place={plan} />
   return (
     <Page
       title={`Plan ${shortPlanId(plan.id)}`}
-      badge={plan.state}
-      back={['#/review', 'Review']}
+      badge={plan.status}
+      back={back}
       lead={plan.why && sentence(plan.state === 'waiting' ? `needs approval: ${plan.why}` : plan.why)}
-      actions={plan.state === 'waiting' && <PlanActions plan={plan} held={held} />}
+      actions={plan.state === 'waiting' && <PlanActions plan={plan} blocks={blocks} />}
     >
+      {blocks}
       {plan.warning && <Notice tone="warn">{sentence(plan.warning)}</Notice>}
       <Card title="What it deletes">
         <Table
@@ -64,7 +63,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
                 }
               : {}),
             'Why it may be deleted': (removal) => <Reason removal={removal} />,
-            Deletion: (removal) => <Badge text={stateOf(plan, held, removal)} />,
+            Deletion: StatusCell,
             'First seen': ({ firstSeenAt }) => <Time at={firstSeenAt} />,
           }}
         />
@@ -85,5 +84,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
 }
 
 export const Plan = ({ id }: { id: string }): JSX.Element => (
-  <Load from={useData<{ plan: PlanView }>(at`/plans/${id}`)}>{(data) => <Details {...data} />}</Load>
+  <LoadPage back={back} from={useData<{ plan: PlanView }>(at`/plans/${id}`)}>
+    {(data) => <Details {...data} />}
+  </LoadPage>
 )

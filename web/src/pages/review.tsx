@@ -1,17 +1,17 @@
 /** Everything that waits for time or for a person, and what blocks deletions. */
 import type { JSX } from 'preact'
 import { findingCodes } from '../../../src/model/codes.ts'
-import type { FindingView, HoldView, PlanView, StatusView } from '../../../src/model/wire/index.ts'
+import type { FindingView, HoldView, PlanView } from '../../../src/model/wire/index.ts'
 import type { RemovalView } from '../../../src/model/wire/removals.ts'
 import { Freeze, LiftHold, pendingText } from '../action.tsx'
-import { Blocks } from '../alerts.tsx'
-import { useData, withQuery } from '../api.ts'
-import { Hourly } from '../cost.tsx'
+import { BlocksOf } from '../alerts.tsx'
+import { useData, withQuery, type Query } from '../api.ts'
+import { Hourly, hourlySums } from '../cost.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
 import { Deletion } from '../forecast.tsx'
 import { removalState, sentence, shortPlanId } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
-import { Badge, Card, Empty, Fields, Load, NotFound, Page, Table, Time } from '../ui.tsx'
+import { Badge, Card, Empty, Fields, Load, LoadPage, NotFound, Page, Table, Time, type Back } from '../ui.tsx'
 
 const Subject = ({ finding: { id, target } }: { finding: FindingView }): JSX.Element => (
   <>
@@ -20,21 +20,26 @@ const Subject = ({ finding: { id, target } }: { finding: FindingView }): JSX.Ele
   </>
 )
 
-/** @param findings read with `forecast=true` */
+const Message = ({ message, disposition }: FindingView): JSX.Element => (
+  <>
+    {disposition === 'review' && <Badge text="needs review" />} {sentence(message)}
+  </>
+)
+
+export const orphanQuery = { state: 'open', code: 'orphan,protected', forecast: 'true' }
+
+/** @param findings read with `orphanQuery` */
 export const Orphans = ({ findings }: { findings: FindingView[] }): JSX.Element => (
   <Table
     rows={findings}
     columns={{
       Orphan: (finding) => <Subject finding={finding} />,
-      Why: ({ message, disposition }) => (
-        <>
-          {disposition === 'review' && <Badge text="needs review" />} {sentence(message)}
-        </>
-      ),
+      Why: Message,
       Cost: (finding) => <Hourly of={finding} />,
       Deletion: ({ forecast }) => <Deletion forecast={forecast} />,
     }}
-    sorts={{ Orphan: ({ target }) => target.name, Cost: ({ price }) => price?.perHour, Deletion: ({ forecast }) => forecast?.deletion?.at }}
+    sorts={{ Orphan: ({ target }) => target.name, Deletion: ({ forecast }) => forecast?.deletion?.at }}
+    costOf={hourlySums}
     empty={<Empty command="leasehold sweep">No orphans. A sweep lists an account and finds managed machines that no lease needs.</Empty>}
   />
 )
@@ -52,17 +57,65 @@ const Target = ({ hold: { targetType: type, targetID: id, targetName: name } }: 
 const otherCodes = Object.keys(findingCodes).filter((code) => !['orphan', 'protected', 'plan-waiting'].includes(code))
 const [few, most] = [25, 500]
 
+const back: Back = ['#/review', 'Review']
+
+const useLimit = (): number => (route.use().query['more'] ? most : few)
+
+const More = ({ rows }: { rows: unknown[] | undefined }): JSX.Element | null => {
+  const limit = useLimit()
+  if (rows?.length !== limit) return null
+  return limit === few ? <a href={changedQuery({ more: 1 })}>Show more</a> : <>The first {most}</>
+}
+
+const FindingsCard = ({ title, query }: { title: string; query: Query }): JSX.Element => {
+  const loaded = useList<{ findings: FindingView[] }>('/findings', { ...query, limit: useLimit() })
+  return (
+    <Card title={title} aside={<More rows={loaded.data?.findings} />}>
+      <Load from={loaded}>
+        {({ findings }) => (
+          <Table
+            rows={findings}
+            columns={{
+              Subject: (finding) => <Subject finding={finding} />,
+              Finding: ({ code }) => <Badge text={code} />,
+              Message: Message,
+              Since: ({ firstSeenAt }) => <Time at={firstSeenAt} />,
+            }}
+            sorts={{ Subject: ({ target }) => target.name, Finding: ({ code }) => code, Since: ({ firstSeenAt }) => firstSeenAt }}
+            empty={<Empty>No findings. One opens when evidence conflicts, such as a copy of a leased machine.</Empty>}
+          />
+        )}
+      </Load>
+    </Card>
+  )
+}
+
+const OrphansCard = (): JSX.Element => {
+  const loaded = useList<{ findings: FindingView[] }>('/findings', { ...orphanQuery, limit: useLimit() })
+  return (
+    <Card title="Orphans" aside={<More rows={loaded.data?.findings} />}>
+      <Load from={loaded}>{(data) => <Orphans {...data} />}</Load>
+    </Card>
+  )
+}
+
+/** With `only`, the page has just the list behind one tile of the overview. */
 export const Review = (): JSX.Element => {
+  const { only } = route.use().query
+  if (only !== 'orphans' && only !== 'review') return <Everything />
+  return (
+    <Page title="Review" actions={<a href="#/review">All plans, findings, removals and holds</a>}>
+      {only === 'orphans' ? <OrphansCard /> : <FindingsCard title="Needs review" query={{ state: 'open', disposition: 'review' }} />}
+    </Page>
+  )
+}
+
+const Everything = (): JSX.Element => {
   const { project } = route.use().query
-  const limit = route.use().query['more'] ? most : few
-  const status = useData<{ status: StatusView }>('/status')
+  const limit = useLimit()
   const plans = useList<{ plans: PlanView[] }>('/plans', { state: 'waiting', limit })
-  const orphans = useList<{ findings: FindingView[] }>('/findings', { state: 'open', code: 'orphan,protected', forecast: 'true', limit })
-  const others = useList<{ findings: FindingView[] }>('/findings', { state: 'open', code: otherCodes.join(','), limit })
   const removals = useList<{ removals: RemovalView[] }>('/removals', { limit })
   const holds = useData<{ holds: HoldView[] }>('/holds')
-  const more = (rows: unknown[] | undefined): JSX.Element | false =>
-    rows?.length === limit && (limit === few ? <a href={changedQuery({ more: 1 })}>Show more</a> : <>The first {most}</>)
   return (
     <Page
       title="Review"
@@ -74,8 +127,8 @@ export const Review = (): JSX.Element => {
         </>
       }
     >
-      {status.data && <Blocks {...status.data.status} />}
-      <Card title="Plans that wait for approval" aside={more(plans.data?.plans)}>
+      <BlocksOf />
+      <Card title="Plans that wait for approval" aside={<More rows={plans.data?.plans} />}>
         <Load from={plans}>
           {(data) => (
             <Table
@@ -91,27 +144,9 @@ export const Review = (): JSX.Element => {
           )}
         </Load>
       </Card>
-      <Card title="Findings" aside={more(others.data?.findings)}>
-        <Load from={others}>
-          {({ findings }) => (
-            <Table
-              rows={findings}
-              columns={{
-                Subject: (finding) => <Subject finding={finding} />,
-                Finding: ({ code }) => <Badge text={code} />,
-                Message: ({ message }) => sentence(message),
-                Since: ({ firstSeenAt }) => <Time at={firstSeenAt} />,
-              }}
-              sorts={{ Subject: ({ target }) => target.name, Finding: ({ code }) => code, Since: ({ firstSeenAt }) => firstSeenAt }}
-              empty={<Empty>No findings. One opens when evidence conflicts, such as a copy of a leased machine.</Empty>}
-            />
-          )}
-        </Load>
-      </Card>
-      <Card title="Orphans" aside={more(orphans.data?.findings)}>
-        <Load from={orphans}>{(data) => <Orphans {...data} />}</Load>
-      </Card>
-      <Card title="Unfinished removals" aside={more(removals.data?.removals)}>
+      <FindingsCard title="Findings" query={{ state: 'open', code: otherCodes.join(',') }} />
+      <OrphansCard />
+      <Card title="Unfinished removals" aside={<More rows={removals.data?.removals} />}>
         <Load from={removals}>
           {(data) => (
             <Table
@@ -148,15 +183,10 @@ export const Review = (): JSX.Element => {
 }
 
 export const Hold = ({ id }: { id: string }): JSX.Element => (
-  <Load from={useData<{ holds: HoldView[] }>(withQuery('/holds', { all: 'true', target: id }))}>
+  <LoadPage back={back} from={useData<{ holds: HoldView[] }>(withQuery('/holds', { all: 'true', target: id }))}>
     {({ holds: [hold] }) =>
       hold ? (
-        <Page
-          title="Hold"
-          badge={hold.removedAt ? 'lifted' : 'held'}
-          back={['#/review', 'Review']}
-          actions={!hold.removedAt && <LiftHold hold={hold} />}
-        >
+        <Page title="Hold" badge={hold.removedAt ? 'lifted' : 'held'} back={back} actions={!hold.removedAt && <LiftHold hold={hold} />}>
           <Card title="Details">
             <Fields
               of={{
@@ -173,5 +203,5 @@ export const Hold = ({ id }: { id: string }): JSX.Element => (
         <NotFound what="hold" />
       )
     }
-  </Load>
+  </LoadPage>
 )

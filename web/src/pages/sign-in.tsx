@@ -1,25 +1,40 @@
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { call, setSecret, useData, type ApiError } from '../api.ts'
+import { call, secret, setSecret, useData, type ApiError } from '../api.ts'
 import { sentence } from '../format.ts'
 import { finishOidc, startOidc } from '../oidc.ts'
 import { replace, route } from '../route.ts'
+import { createStore } from '../store.ts'
 import { Command, Notice } from '../ui.tsx'
 
 const destinationKey = 'leasehold.destination'
 
+const signOutProblem = createStore<string | null>(null)
+
+/** The browser forgets the session even if the coordinator cannot revoke it. */
+export const signOut = async (): Promise<void> => {
+  const problem = await call('DELETE', '/session', undefined, AbortSignal.timeout(5000)).then(
+    () => null,
+    (error: unknown) => (secret.get() === null ? null : (error as ApiError).message),
+  )
+  signOutProblem.set(problem)
+  setSecret(null)
+}
+
 /** Any other address is kept, so that a link from a notification leads on after sign-in. */
 export const SignIn = (): JSX.Element => {
   const [error, setError] = useState<string | null>(null)
+  const problem = signOutProblem.use()
   const { code } = route.use().query
   const issuers = useData<{ issuers: { name: string; label: string }[] }>('/oidc/issuers').data?.issuers ?? []
   const fail = (failure: unknown): void => setError((failure as ApiError).message)
   const enter = (session: { secret: string }): void => {
+    signOutProblem.set(null)
     setSecret(session.secret)
     if (route.get().parts[0] === 'sign-in') replace(sessionStorage.getItem(destinationKey) ?? '#/')
     sessionStorage.removeItem(destinationKey)
   }
-  const start = (secret: string): void => void call<{ secret: string }>('POST', '/session', { secret }).then(enter, fail)
+  const start = (token: string): void => void call<{ secret: string }>('POST', '/session', { secret: token }).then(enter, fail)
   useEffect(() => void finishOidc()?.then(enter, fail), [])
   useEffect(() => {
     document.title = 'Sign in · Leasehold'
@@ -36,6 +51,11 @@ export const SignIn = (): JSX.Element => {
     <main class="sign-in">
       <form class="card body" onSubmit={submit}>
         <h1 class="brand">Leasehold</h1>
+        {problem && (
+          <Notice tone="warn">
+            This browser has forgotten the session, but it was not revoked, and stays valid for up to 12 hours. {sentence(problem)}
+          </Notice>
+        )}
         {error && <Notice tone="bad">{sentence(error)}</Notice>}
         {issuers.map(({ name, label }) => (
           <button type="button" class="solid" onClick={() => void startOidc(name).catch(fail)}>

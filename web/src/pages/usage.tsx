@@ -1,12 +1,12 @@
 /** One month's machine hours and cost, by owner and by day. */
 import type { JSX } from 'preact'
-import { monthStart, sumByCurrency, toMicros } from '../../../src/model/cost.ts'
+import { byCost, monthStart, sumByCurrency, toMicros } from '../../../src/model/cost.ts'
 import type { CapView, Money, StatusView, UsageRow, UsageView } from '../../../src/model/wire/index.ts'
-import { useData, withQuery } from '../api.ts'
-import { largest, money, ownerText, sumsText } from '../cost.tsx'
+import { serverNow, useData, withQuery } from '../api.ts'
+import { money, ownerText, sumsText } from '../cost.tsx'
 import { Choice, ProjectChoice } from '../filters.tsx'
 import { changedQuery, route } from '../route.ts'
-import { Card, clock, Empty, Load, Page, Table } from '../ui.tsx'
+import { Card, Empty, Load, Page, Table } from '../ui.tsx'
 
 interface Sum {
   id: string
@@ -28,7 +28,10 @@ const dateText = (date: string | number, options: Intl.DateTimeFormatOptions): s
   new Date(date).toLocaleDateString('en', { ...options, timeZone: 'UTC' })
 
 const Sums = ({ title, rows, name }: { title: string; rows: Sum[]; name: (id: string) => JSX.Element | string }): JSX.Element => {
-  const top = Math.max(...rows.map(({ cost }) => largest(cost) ?? 0)) || 1
+  const sums = rows.flatMap(({ cost }) => cost)
+  // A bar compares a sum only with those in its own currency.
+  const share = ({ currency, amount }: Money): number =>
+    amount / (Math.max(...sums.filter((sum) => sum.currency === currency).map((sum) => sum.amount)) || 1)
   return (
     <Table
       rows={rows}
@@ -42,12 +45,13 @@ const Sums = ({ title, rows, name }: { title: string; rows: Sum[]; name: (id: st
         ),
         Cost: ({ cost }) => (
           <label class="inline">
-            <progress max={top} value={largest(cost) ?? 0} />
+            <progress max={1} value={Math.max(0, ...cost.map(share))} />
             {sumsText(cost) || 'unknown'}
           </label>
         ),
       }}
-      sorts={{ [title]: ({ id }) => id, Hours: ({ hours }) => hours, Cost: ({ cost }) => largest(cost) }}
+      sorts={{ [title]: ({ id }) => id, Hours: ({ hours }) => hours }}
+      costOf={({ cost }) => cost}
       empty={<Empty>No machine ran in this month.</Empty>}
     />
   )
@@ -74,11 +78,11 @@ const monthOf = (ms: number): string => new Date(ms).toISOString().slice(0, 7)
 
 export const Usage = (): JSX.Element => {
   const { month, owner, project } = route.use().query
-  const months = Array.from({ length: 12 }, (_, back) => monthStart(clock.get(), -back))
+  const months = Array.from({ length: 12 }, (_, back) => monthStart(serverNow(), -back))
   const start = months.find((ms) => monthOf(ms) === month)
   const period = start === undefined ? {} : { from: month, to: monthOf(monthStart(start, 1)) }
   // The query reads every machine of the month, which is too much to repeat after each event.
-  const loaded = useData<{ usage: UsageView }>(withQuery('/usage', { ...period, project, per: 'day' }), 'once')
+  const loaded = useData<{ usage: UsageView }>(withQuery('/usage', { ...period, project, per: 'day' }), 'slow')
   const caps = useData<{ status: StatusView }>('/status').data?.status.caps ?? []
   const options = Object.fromEntries(
     months.map((ms, back) => [back === 0 ? '' : monthOf(ms), dateText(ms, { month: 'long', year: 'numeric' })]),
@@ -103,7 +107,7 @@ export const Usage = (): JSX.Element => {
             <Card title="By owner">
               <Sums
                 title="Owner"
-                rows={sumBy(rows, ownerText).toSorted((a, b) => (largest(b.cost) ?? 0) - (largest(a.cost) ?? 0))}
+                rows={byCost(sumBy(rows, ownerText), ({ cost }) => cost)}
                 name={(id) => <a href={changedQuery({ owner: id })}>{id}</a>}
               />
             </Card>

@@ -4,7 +4,7 @@ import { eventCodes, type EventCode, type Level } from '../../../model/codes.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { codesOf } from '../../../model/notify/targets.ts'
 import type { EventView } from '../../../model/wire/index.ts'
-import { newestEvent, readEvents } from '../../../store/events.ts'
+import { aliasesOf, newestEvent, readEvents } from '../../../store/events.ts'
 import type { EventRow, EventTargetRow } from '../../../store/event-rows.ts'
 import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
@@ -30,7 +30,7 @@ export interface FeedInput {
   /** Pages backwards: the newest `limit` events before this number, oldest first. `newest` starts at the end. Never waits. */
   before?: number | 'newest'
   limit: number
-  /** An id or a name, also of an owner that no longer exists. */
+  /** An id, a name or a cloud's resource id, also of an owner that no longer exists. */
   target?: string
   project?: string
   /** Event codes, each optionally ending in `*`. */
@@ -62,7 +62,9 @@ export const readFeed = async (context: EngineContext, watch: FeedWatch, actor: 
   requireFull(actor)
   const { store } = context
   const project = await store.read((session) => requireKnown(context, session, actor, { project: input.project }))
-  const filter = { project, limit: input.limit, target: input.target ?? null, ...codeFilter(input) }
+  const { target = null } = input
+  const aliases = target === null ? [] : await store.read((session) => aliasesOf(session, target))
+  const filter = { project, limit: input.limit, target, aliases, ...codeFilter(input) }
   if (input.before !== undefined) {
     const newest = await newestEvent(store)
     const before = input.before === 'newest' ? newest + 1 : input.before

@@ -38,6 +38,7 @@ import { configActor, pricingWarnings } from '../access/limit-gaps.ts'
 import { checkName } from '../access/projects.ts'
 import { type UntimedProvider, timingOf } from '../../backends/timing.ts'
 import { readOldAccount, whyNotLeaving, type OldAccount } from './open-work.ts'
+import { withStatuses } from './status.ts'
 
 export const backendView = (row: BackendRow): BackendView => ({
   name: row.name,
@@ -221,7 +222,7 @@ export const addBackend = async (
 export const listBackends = async (context: EngineContext, actor: Actor, project?: string): Promise<BackendView[]> => {
   requireFull(actor)
   const rows = await context.store.read(async (session) => list(session, await requireKnown(context, session, actor, { project })))
-  return rows.map(backendView)
+  return withStatuses(context, actor.project, rows.map(backendView))
 }
 
 /** A fleet would keep requesting boxes from a backend that cannot create any. */

@@ -33,7 +33,10 @@ const untouchedOf = async (session: Session, row: PlanRow): Promise<RemovalRow[]
 const settle = async (tx: Tx, actor: Actor, row: PlanRow, waiting: readonly string[], untouched: number, reason: string): Promise<void> => {
   const pending = new Set(JSON.parse(row.pending) as string[])
   const by = `${actor.name}: ${reason}`
-  const dropped = [...droppedOf(row), ...entriesOf(row).flatMap(({ target }) => (pending.has(target) ? [{ target, by }] : []))]
+  const dropped = [
+    ...droppedOf(row),
+    ...entriesOf(row).flatMap(({ target }) => (pending.has(target) ? [{ target, by, isCancelled: true }] : [])),
+  ]
   const isWhole = row.state !== 'begun' && dropped.length === entriesOf(row).length
   await tx.db
     .updateTable('plans')

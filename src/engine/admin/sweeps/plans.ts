@@ -28,13 +28,14 @@ import { lockScope } from '../../../store/scopes.ts'
 import { openAbout } from '../../../store/findings.ts'
 import { loadWait, planPlace, saveWait } from '../../sweep/approval-wait.ts'
 import { refOf } from '../../sweep/plan.ts'
-import { heldTargets } from './plan-holds.ts'
+import { planStatus } from '../../../model/status/plan.ts'
+import { entriesWithStatus } from './plan-status.ts'
 
 const atOnce = 4
 /** Hex digits after `pl_`. A shorter prefix could match a plan that was not reviewed. */
 const shortestPrefix = 12
 
-const view = (row: PlanRow): PlanView => ({
+const view = (row: PlanRow, removals: PlanView['removals']): PlanView => ({
   id: row.id,
   project: row.project,
   backend: row.backend,
@@ -42,10 +43,10 @@ const view = (row: PlanRow): PlanView => ({
   scope: row.scope,
   state: row.state,
   why: row.why,
-  removals: entriesOf(row),
+  removals,
   pending: JSON.parse(row.pending) as string[],
   dropped: droppedOf(row).map((one) => one.target),
-  held: droppedOf(row).flatMap(({ target, by }) => (by === null ? [] : [{ target, by }])),
+  held: droppedOf(row).flatMap(({ target, by, isCancelled }) => (by === null || isCancelled ? [] : [{ target, by }])),
   oursInScope: row.ours,
   madeBy: row.made_by,
   madeAt: iso(row.made_at),
@@ -64,17 +65,31 @@ const outdatedText = async (session: Session, row: PlanRow): Promise<string | nu
   return `this plan is outdated, and shows its resources as they were; ${next}`
 }
 
-const namedView = async (session: Session, row: PlanRow): Promise<PlanView> => {
-  const madeByName = await ownerNameOf(session, row.made_by)
-  const warning = await outdatedText(session, row)
-  return { ...view(row), ...(warning === null ? {} : { warning }), ...(madeByName === null ? {} : { madeByName }) }
+const namedViews = async ({ store }: EngineContext, rows: readonly PlanRow[]): Promise<PlanView[]> => {
+  const now = await store.now()
+  return store.read(async (session) => {
+    const obstacles = await readObstacles(session, now)
+    const views: PlanView[] = []
+    for (const row of rows) {
+      const madeByName = await ownerNameOf(session, row.made_by)
+      const warning = await outdatedText(session, row)
+      const removals = await entriesWithStatus(session, row, { obstacles, isOutdated: warning !== null })
+      const status = planStatus(
+        row.state,
+        removals.map((one) => one.status),
+      )
+      views.push({
+        ...view(row, removals),
+        status,
+        ...(warning === null ? {} : { warning }),
+        ...(madeByName === null ? {} : { madeByName }),
+      })
+    }
+    return views
+  })
 }
 
-const namedViews = async (session: Session, rows: readonly PlanRow[]): Promise<PlanView[]> => {
-  const views: PlanView[] = []
-  for (const row of rows) views.push(await namedView(session, row))
-  return views
-}
+const namedView = async (context: EngineContext, row: PlanRow): Promise<PlanView> => (await namedViews(context, [row]))[0] as PlanView
 
 export const planNotFound = (key: string): LeaseholdError =>
   new LeaseholdError('not_found', `no plan "${key}" exists, or this token cannot read it; "leasehold plans" lists them`)
@@ -126,7 +141,7 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
     })
   })
   const rows = made.flatMap((row) => (row ? [row] : []))
-  return context.store.read((session) => namedViews(session, rows))
+  return namedViews(context, rows)
 }
 
 export const listPlans = async (
@@ -135,22 +150,19 @@ export const listPlans = async (
   input: { project?: string; backend?: string; state?: PlanRow['state']; limit: number },
 ): Promise<PlanView[]> => {
   requireFull(actor)
-  return context.store.read(async (session) => {
+  const rows = await context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
-    const rows = await list(session, { project, backend: input.backend ?? null, state: input.state ?? null, limit: input.limit })
-    return namedViews(session, rows)
+    return list(session, { project, backend: input.backend ?? null, state: input.state ?? null, limit: input.limit })
   })
+  return namedViews(context, rows)
 }
 
 /** @throws LeaseholdError not_found, bad_request for too little of a hash */
 export const getPlan = async (context: EngineContext, actor: Actor, key: string): Promise<PlanView> => {
   requireFull(actor)
-  const now = await context.store.now()
-  return context.store.read(async (session) => {
-    const row = await resolvePlan(session, actor, key)
-    const plan = await namedView(session, row)
-    return row.state === 'waiting' ? { ...plan, heldNow: await heldTargets(session, row, now) } : plan
-  })
+  const plan = await namedView(context, await context.store.read((session) => resolvePlan(session, actor, key)))
+  const heldNow = plan.removals.filter(({ status }) => status?.code === 'held').map(({ target }) => target)
+  return plan.state === 'waiting' ? { ...plan, heldNow } : plan
 }
 
 /** Why the actor cannot approve the plan, or null. */
@@ -238,6 +250,6 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
   })
   context.signals.wake('sweep')
   const warning = await stoppedText(context, approved)
-  const plan = await context.store.read((session) => namedView(session, approved))
+  const plan = await namedView(context, approved)
   return { ...plan, ...(warning === null ? {} : { warning }) }
 }
