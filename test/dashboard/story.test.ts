@@ -228,6 +228,10 @@ browserSuite('the dashboard and the command line', () => {
     expect(await checkLooks(page, 'held-release')).toEqual([])
     await confirm(page, /^Lift hold/, blog)
     await page.getByRole('dialog').waitFor({ state: 'hidden' })
+    await visit(page, `plans/${plan.id}`)
+    await page.getByRole('link', { name: 'forum of shop' }).click()
+    await page.getByRole('button', { name: /^Hold/ }).waitFor()
+    expect([await checkLooks(page, 'release'), await page.getByRole('alert').count()]).toEqual([[], 0])
     const { id } = await until(
       async () => (await list('plans?state=waiting')).find(({ provider, removals }) => provider === 'swarm' && removals.length === 2),
       'both releases wait',

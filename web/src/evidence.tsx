@@ -26,9 +26,14 @@ const Facts = ({ nodes }: { nodes: ExplanationNodeView[] }): JSX.Element => (
 
 const answerSources = new Set(['result', 'then', 'next', 'event'])
 
-const Explanation = ({ explanation: { tree, heldBack, forecast, files } }: { explanation: ExplanationView }): JSX.Element => {
+const Explanation = ({
+  explanation: { tree, heldBack, forecast, files, verdict, reason },
+}: {
+  explanation: ExplanationView
+}): JSX.Element => {
   const evidence = tree.children.filter(({ source }) => !answerSources.has(source))
-  const [result, ...details] = [...(forecast?.summary ?? []), ...(files ? [files] : []), tree.fact]
+  const finding = tree.fact.replace(`${verdict} (${reason}): `, '')
+  const [result, ...details] = [...(forecast?.summary ?? []), ...(files ? [files] : []), finding]
   const plan = forecast?.ends.flatMap(({ blockedBy }) => blockedBy).find(({ kind }) => kind === 'approval')?.id
   return (
     <>

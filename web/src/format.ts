@@ -48,6 +48,10 @@ export const readable = (text: string): string =>
 export const sentence = (text: string): string =>
   readable(text).replace(/^[a-z](?![a-z]*[\d_/-]|[a-z]*[.:]\w)/, (first) => first.toUpperCase())
 
+/** A message that starts with its subject's name keeps the case of that too. */
+export const messageOf = ({ message, target }: { message: string; target: { name: string } }): string =>
+  message.startsWith(`${target.name} `) ? readable(message) : sentence(message)
+
 /** A code as words, such as `plan waiting` for `plan-waiting`. */
 export const words = (code: string): string => code.replace(/[.-]/g, ' ')
 

@@ -53,8 +53,13 @@ const pages: Record<string, string> = {
   sweep: 'sweeps',
 }
 
+/** The key under which a Swarm release is held. The target of its unused objects has a suffix. */
+export const releaseKey = (target: string): string => target.split('/', 3).join('/')
+
 /** The page of an event's or a finding's target; null if it has none. */
 export const linkOfTarget = ({ type, id }: { type: string; id: string }): string | null => {
   if (type === 'resource' || type === 'instance') return link('resources', id)
+  if (type === 'release') return link('resources', releaseKey(id))
+  if (type === 'application') return link('applications', id)
   return Object.hasOwn(pages, type) ? link(pages[type] as string, id) : null
 }

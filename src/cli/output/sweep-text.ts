@@ -103,7 +103,7 @@ const verdicts = (cli: Cli, sweep: SweepView): string => {
   const { listed, seen, expected, groups } = sweep.counts
   const head = cli.fields([
     ['resources listed', listed],
-    ['active boxes found', `${seen} of ${expected} expected`],
+    ['active boxes found', sweep.guard === 'none' ? null : `${seen} of ${expected} expected`],
     ['groups classified', `${groups} (a group is a resource with its attachments; boxes in active use are skipped)`],
   ])
   return [head, verdictTable(cli, Object.entries(sweep.verdicts))].filter(Boolean).join('\n')

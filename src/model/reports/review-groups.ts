@@ -1,7 +1,7 @@
 /** Groups equal findings of the review queue, and orders the groups by cost. */
 import { iso } from '../../lib/iso-time.ts'
 import { findingCodes, type FindingCode } from '../codes.ts'
-import { sumByCurrency, toMicros } from '../cost.ts'
+import { byCost, sumByCurrency, toMicros } from '../cost.ts'
 import { verdictReasons, type VerdictReason } from '../sweep/verdict-reasons.ts'
 import type { Price, ReviewGroupView } from '../wire/index.ts'
 
@@ -29,15 +29,11 @@ const costOf = (subjects: readonly ReviewSubject[]): ReviewGroupView['perHour'] 
   return sumByCurrency(prices.map(({ currency, perHour }) => ({ currency, micros: toMicros(perHour) })))
 }
 
-/** For sorting only: currencies are not converted, and an unknown cost comes last. */
-const largest = (sums: ReviewGroupView['perHour']): number => Math.max(-1, ...sums.map(({ amount }) => amount))
-
 const groupOf = (entries: readonly ReviewEntry[]): ReviewGroupView => {
   const { code, reason, plan, message, since } = entries[0] as ReviewEntry
   const shared = verdictReasons[reason as VerdictReason]?.text ?? findingCodes[code]
   const subjects = entries.flatMap((entry) => entry.subjects)
-  const costed = subjects.map((subject) => ({ ...subject, cost: largest(costOf([subject])) }))
-  const shown = costed.toSorted((a, b) => b.cost - a.cost).slice(0, mostSubjects)
+  const shown = byCost(subjects, (subject) => costOf([subject])).slice(0, mostSubjects)
   return {
     code,
     message: entries.every((entry) => entry.message === message) ? message : shared,
@@ -54,5 +50,5 @@ const groupOf = (entries: readonly ReviewEntry[]): ReviewGroupView => {
 export const reviewGroups = (entries: readonly ReviewEntry[]): ReviewGroupView[] => {
   const oldestFirst = entries.toSorted((a, b) => a.since - b.since)
   const groups = Map.groupBy(oldestFirst, ({ code, reason, plan }) => `${code} ${reason} ${plan}`)
-  return [...groups.values()].map(groupOf).toSorted((a, b) => largest(b.perHour) - largest(a.perHour))
+  return byCost([...groups.values()].map(groupOf), ({ perHour }) => perHour)
 }

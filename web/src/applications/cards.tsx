@@ -7,7 +7,7 @@ import type { HoldView } from '../../../src/model/wire/index.ts'
 import { AddHold, LiftHold } from '../action.tsx'
 import { at, useData, withQuery } from '../api.ts'
 import { sentence } from '../format.ts'
-import { link } from '../route.ts'
+import { link, releaseKey } from '../route.ts'
 import { Badge, Card, Empty, Load, Notice, Table, Time } from '../ui.tsx'
 
 export const Services = ({ services }: ApplicationView['rollout']): JSX.Element => (
@@ -75,9 +75,6 @@ export const Commits = ({ name }: { name: string }): JSX.Element => (
     </Load>
   </Card>
 )
-
-/** The target of a release's unused objects has a suffix. */
-const releaseKey = (target: string): string => target.split('/', 3).join('/')
 
 const Waiting = ({ sweeps, of }: { sweeps: PruneSweepView[]; of: ApplicationView | undefined }): JSX.Element => {
   const itemsOf = ({ items }: PruneSweepView): PruneSweepView['items'] =>

@@ -28,10 +28,9 @@ const Targets = ({ targets }: Pick<EventView, 'targets'>): JSX.Element => (
 
 /** An orphan's events also name the box that it was created for, which may be in use with another machine. */
 const subjectsOf = (event: EventView): Target[] => {
-  const subject = subjectOf(event)
-  const resources = event.targets.filter(({ type }) => type === 'resource')
-  const isLeased = event.targets.some(({ type }) => type === 'lease')
-  return resources.length > 0 && !isLeased ? resources : event.targets.filter((target) => target === subject)
+  const ofType = (...types: string[]): Target[] => event.targets.filter(({ type }) => types.includes(type))
+  const candidates = [ofType('lease'), ofType('resource', 'release'), event.targets.filter((target) => target === subjectOf(event))]
+  return candidates.find((targets) => targets.length > 0) ?? []
 }
 
 const back: Back = ['#/events', 'Events']

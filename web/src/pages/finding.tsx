@@ -5,10 +5,11 @@ import type { FindingView } from '../../../src/model/wire/index.ts'
 import type { RemovalView } from '../../../src/model/wire/removals.ts'
 import { Discard, Dismiss, Resolve } from '../action.tsx'
 import { at, useData } from '../api.ts'
+import { ReleaseHold } from '../applications/cards.tsx'
 import { Hourly } from '../cost.tsx'
 import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
-import { count, quoted, removalState, sentence, words } from '../format.ts'
-import { link, linkOfTarget } from '../route.ts'
+import { count, messageOf, quoted, removalState, sentence, words } from '../format.ts'
+import { link, linkOfTarget, releaseKey } from '../route.ts'
 import { Badge, Card, Command, Fields, Json, LoadPage, Page, Table, Time, type Back } from '../ui.tsx'
 
 const back: Back = ['#/review', 'Review']
@@ -28,6 +29,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
       {code !== 'plan-waiting' && <Dismiss finding={finding} />}
       {code !== 'plan-waiting' && <Resolve finding={finding} />}
       {isMachine && code !== 'untracked' && <KeepButtons type={type} id={id} explained={type === 'resource' ? explained : ofBox} />}
+      {type === 'release' && <ReleaseHold target={releaseKey(id)} />}
       {typeof plan === 'string' && (
         <a class="button solid" href={link('plans', plan)}>
           Open the plan
@@ -47,7 +49,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
       <Card title="Finding">
         <Fields
           of={{
-            Message: sentence(finding.message),
+            Message: messageOf(finding),
             Subject: address ? <a href={address}>{id}</a> : id,
             Lease: typeof lease === 'string' && <a href={link('leases', lease)}>{lease}</a>,
             Backend: project && backend && <a href={link('backends', project, backend)}>{backend}</a>,

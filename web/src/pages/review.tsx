@@ -9,7 +9,7 @@ import { useData, withQuery, type Query } from '../api.ts'
 import { Hourly, hourlySums } from '../cost.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
 import { Deletion } from '../forecast.tsx'
-import { removalState, sentence, shortPlanId } from '../format.ts'
+import { messageOf, removalState, sentence, shortPlanId } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
 import { Badge, Card, Empty, Fields, Load, LoadPage, NotFound, Page, Table, Time, type Back } from '../ui.tsx'
 
@@ -20,9 +20,9 @@ const Subject = ({ finding: { id, target } }: { finding: FindingView }): JSX.Ele
   </>
 )
 
-const Message = ({ message, disposition }: FindingView): JSX.Element => (
+const Message = (finding: FindingView): JSX.Element => (
   <>
-    {disposition === 'review' && <Badge text="needs review" />} {sentence(message)}
+    {finding.disposition === 'review' && <Badge text="needs review" />} {messageOf(finding)}
   </>
 )
 
