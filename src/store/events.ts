@@ -70,6 +70,8 @@ export const aliasesOf = async ({ db }: Session, nativeId: string): Promise<stri
     )
     .select(['instances.id', 'instances.lease_id'])
     .where('attempts.native_id', '=', nativeId)
+    // The condition of the index `attempts_native`.
+    .where('attempts.native_id', '<>', sql.lit(''))
     .limit(20)
     .execute()
   const suffix = `%/${nativeId.replace(/[!%_]/g, '!$&')}`

@@ -92,6 +92,16 @@ eachStore('cost', (openStore) => {
     expect((await read('usage')).rows).toEqual([{ project: 'default', owner: 'admin', hours: 4, unpricedHours: 0, cost: usd(8) }])
   })
 
+  it('names a clone as unverified, but not a listed machine', async () => {
+    const { provider, location, cloudID } = await read(`leases/${await lease()}`)
+    const [own, clone] = [cloudID, 'clone'].map((id) => `${provider}/${location}/${id}`)
+    for (const id of [own, clone]) {
+      const finding = { code: 'contradiction', project: 'default', scope: null, message: 'A conflict.', evidence: {} }
+      await bench.store.write((tx) => reportFinding(tx, { ...finding, target: { type: 'resource', id, name: id } }))
+    }
+    expect((await bench.call('GET', '/v1/machines')).body.unverified).toMatchObject([{ target: clone }])
+  })
+
   it('retries a failed lookup after an hour', async () => {
     bench.provider.price = vi
       .fn<() => Promise<object>>()

@@ -94,12 +94,10 @@ it('rounds and counts as the dashboard does', () => {
   expect(reviewSummary({ findings: 2, resources: 3, oldestAgeSeconds: 60 })).toBe('2 findings about 3 resources, the oldest for 1m')
 })
 
-it('counts the resources that the list leaves out, but not a listed machine', async () => {
-  const findings = ['sim/a/clone', 'sim/a/own'].map((id) => ({ backend: 'ec2', target: { type: 'resource', id } }))
-  const said = async (machines) => {
-    coordinator.override = () => ({ status: 200, body: { findings, machines, costs: { running: { count: 1, unknown: 0, perHour: [] } } } })
-    return (await box.run(['machines'])).err
-  }
-  expect(await said([])).toMatch(/this list has no running machines\n.*not listed: 2 resources of unverified ownership/is)
-  expect(await said([machine('own', { location: 'a', cloudID: 'own' })])).toMatch(/not listed: 1 resource of/i)
+it('counts the resources that the list leaves out', async () => {
+  const unverified = ['sim/a/one', 'sim/a/two'].map((target) => ({ target, backend: 'ec2' }))
+  coordinator.override = () => ({ status: 200, body: { unverified, machines: [] } })
+  expect((await box.run(['machines'])).err).toMatch(
+    /this list has no running machines\n.*not listed: 2 resources of unverified ownership/is,
+  )
 })
