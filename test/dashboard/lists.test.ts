@@ -43,7 +43,7 @@ browserSuite('the dashboard', () => {
     await page.getByRole('link', { name: 'Applications' }).click()
     await page.getByRole('row', { name: /edge.*out of sync/ }).waitFor()
     const problems = await checkLooks(page, 'applications')
-    await page.getByRole('link', { name: 'edge' }).click()
+    await page.getByRole('link', { name: 'edge', exact: true }).click()
     expect([await page.locator('del').last().textContent(), await page.locator('ins').last().textContent()]).toEqual(['− app:1', '+ app:2'])
     const rowsOf = (name) =>
       page
