@@ -1,6 +1,7 @@
 /** `leasehold plans [ID]`: lists the plans that need approval, or shows one. */
 import type { Command } from 'commander'
 import { shortPlanId } from '../model/sweep/limits.ts'
+import { noProject } from '../model/sweep/plans.ts'
 import type { PlanView } from '../model/wire/index.ts'
 import { approvalReason, define as defineApprove } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -68,7 +69,7 @@ export const define = (command: Command, cli: Cli): void => {
       [
         { title: 'ID', cell: (one) => shortPlanId(one.id) },
         { title: 'STATE', cell: (one) => one.status?.text ?? one.state },
-        { title: 'BACKEND', cell: (one) => `${one.project}/${one.backend}` },
+        { title: 'BACKEND', cell: (one) => (one.project === noProject ? one.backend : `${one.project}/${one.backend}`) },
         { title: 'REMOVALS', cell: (one) => one.removals.length, align: 'right' },
         { title: 'DROPPED', cell: (one) => one.dropped.length, align: 'right' },
         { title: 'CREATED BY', cell: (one) => one.madeByName ?? one.madeBy },

@@ -133,11 +133,12 @@ browserSuite('the dashboard and the command line', () => {
 
   it('says what lifting a hold does to this machine, and offers no renewal of an expired lease', async () => {
     const page = await signIn()
-    for (const [slug, buttons, effect] of [
-      ['overdue', 0, 'it is deleted now'],
-      ['nightly-load', 2, 'deleted when the lease ends'],
+    for (const [slug, buttons, effect, clocks] of [
+      ['overdue', 0, 'it is deleted now', 'Clocks when the lease ended'],
+      ['nightly-load', 2, 'deleted when the lease ends', 'Clocks'],
     ]) {
       await visit(page, `leases/${slug}`)
+      expect(await page.getByRole('heading', { name: /^Clocks/ }).textContent()).toBe(clocks)
       await page.getByRole('button', { name: /^Lift hold/ }).click()
       await page.getByRole('dialog').getByText(effect).waitFor()
       expect(await page.locator('.page-head button', { hasText: /^(Renew|Extend)$/ }).count()).toBe(buttons)
@@ -153,6 +154,8 @@ browserSuite('the dashboard and the command line', () => {
     await stage.run('plans', 'cancel', first.id, '--reason', 'wrong account')
     const cancelled = ['cancelled', ...Array(2).fill('cancelled, by admin: wrong account')]
     expect(await comparePlan(page, first.id)).toEqual(cancelled)
+    expect((await stage.run('plans', first.id)).out).toContain('leasehold explain TARGET')
+    expect(await page.locator('[data-label^=Resources]').first().textContent()).toContain('machine i-')
     const second = await until(async () => {
       await stage.ask('/v1/sweeps', { backend: 'cloud' })
       return (await list('plans?state=waiting&backend=cloud'))[0]
@@ -229,6 +232,7 @@ browserSuite('the dashboard and the command line', () => {
     await confirm(page, /^Lift hold/, blog)
     await page.getByRole('dialog').waitFor({ state: 'hidden' })
     await visit(page, `plans/${plan.id}`)
+    expect(await page.locator('tbody').textContent()).not.toContain('undeclared (fd_')
     await page.getByRole('link', { name: 'forum of shop' }).click()
     await page.getByRole('button', { name: /^Hold/ }).waitFor()
     expect([await checkLooks(page, 'release'), await page.getByRole('alert').count()]).toEqual([[], 0])

@@ -18,8 +18,9 @@ const nextStep = (plan: PlanView): string => {
     case 'approved':
       return 'The next sweep starts these deletions. To start now: leasehold sweep'
     case 'begun':
-    case 'dropped':
       return 'Check a target: leasehold receipt TARGET'
+    case 'dropped':
+      return 'Check a target: leasehold explain TARGET'
   }
 }
 

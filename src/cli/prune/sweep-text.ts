@@ -20,12 +20,15 @@ const itemLines = ({ release, application, rule, stage, why, objects, volumes, n
   ...notes.map((one) => `  . ${one}`),
 ]
 
+const isHeldIndefinitely = ({ forecast }: PruneItemView): boolean =>
+  forecast?.ends[0]?.blockedBy.some(({ kind, until }) => kind === 'hold' && until === null) ?? false
+
 export const explainedText = (item: PruneItemView): string =>
   lines([
     ...itemLines(item),
     ...(item.forecast ? [`  ${item.forecast.summary.join(' ')}`] : []),
     ...item.proof.map((one) => `  because ${one}`),
-    ...(['quarantine', 'waiting', 'begun', 'scaled', 'retaining'].includes(item.stage)
+    ...(['quarantine', 'waiting', 'begun', 'scaled', 'retaining'].includes(item.stage) && !isHeldIndefinitely(item)
       ? ['To protect it from deletion:', `leasehold hold add ${item.target} --reason TEXT`]
       : []),
     ...(item.removal === null ? [] : ['To see the audit trail:', `leasehold receipt ${item.removal}`]),

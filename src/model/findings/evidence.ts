@@ -140,7 +140,7 @@ interface EvidenceByCode {
   'denied-kind': { permission: string }
   /** `cells`: the `cellKey` of each cell that the counts came from. */
   'counts-implausible': Omit<Expectation, 'overriddenBy'> & { rule: 'refs' | 'tags'; cells?: readonly string[] }
-  /** A Swarm's plan has no `targets`. */
+  /** Older versions stored no `targets` for a Swarm's plan. */
   'plan-waiting': { plan: string; targets?: readonly string[] }
   'fleet-kept': { fleet: string; boxes: readonly string[] }
   'fleet-held': { fleet: string; since: string }

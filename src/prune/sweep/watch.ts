@@ -139,7 +139,8 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
     scope,
     target: { type: 'controller', id: backend.name, name: sweep.controllerId },
     message: `${why}; review it with "leasehold plans ${shortPlanId(id)}", then approve it with "${approveCommand(id)} --reason TEXT"`,
-    evidence: { plan: id },
+    evidence: { plan: id, targets: entries.map(({ target }) => target) },
+    fingerprint: JSON.stringify({ plan: id }),
   })
 }
 

@@ -27,13 +27,13 @@ const Clock = ({ name, note, left, seconds }: { name: string; note: string; left
 )
 
 /** `expiresAt` is the earlier clock. The coordinator can move it after its own downtime. */
-const Clocks = ({ lease }: { lease: LeaseView }): JSX.Element => {
+const Clocks = ({ lease, stoppedAt }: { lease: LeaseView; stoppedAt: string | null }): JSX.Element => {
   const current = useNow()
-  const now = lease.endedAt ? Date.parse(lease.endedAt) : current
+  const now = stoppedAt ? Date.parse(stoppedAt) : current
   const left = (from: string, seconds: number): number => (Date.parse(from) - now) / 1000 + seconds
   const idle = Math.max(left(lease.lastTouchedAt, lease.idleTimeoutSeconds), left(lease.expiresAt, 0))
   return (
-    <Card title={lease.endedAt ? 'Clocks when the lease ended' : 'Clocks'}>
+    <Card title={stoppedAt ? 'Clocks when the lease ended' : 'Clocks'}>
       <div class="body">
         <Clock name="Idle timeout" note="from the last heartbeat" left={idle} seconds={lease.idleTimeoutSeconds} />
         <Clock
@@ -100,7 +100,7 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
           />
         </Card>
         <div class="stack">
-          <Clocks lease={lease} />
+          <Clocks lease={lease} stoppedAt={endedAt ?? (isUsable ? null : lease.expiresAt)} />
           <Card title="Commands">
             <div class="body tight">
               {commands.map((line) => (

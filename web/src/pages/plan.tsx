@@ -55,7 +55,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
                 <small class="muted mono">{target}</small>
               </>
             ),
-            ...(plan.removals.some(({ states }) => states)
+            ...(plan.removals.some(({ states, provider }) => states && provider !== 'swarm')
               ? {
                   [plan.state === 'waiting' ? 'Resources' : 'Resources when planned']: (removal: PlannedRemoval) => (
                     <Resources removal={removal} />
