@@ -68,7 +68,7 @@ const spareMs = 5000
 /** In direct mode, one write of the box's labels also claims it and marks it as busy, because clouds limit such writes. */
 const renew = async ({ client, direct }: Holder, lease: RenewedLease, options: UseOptions): Promise<RenewedLease> => {
   const { claim, renewal = {}, signal } = options
-  if (claim && direct) return direct.touch(lease.id, { ...renewal, intent: claim, state: 'running' })
+  if (direct) return direct.touch(lease.id, { ...renewal, isEntering: true, ...(claim && { intent: claim, state: 'running' }) })
   return beat(client, lease.id, renewal, { ...patiently, signal })
 }
 

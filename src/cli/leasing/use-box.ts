@@ -8,7 +8,7 @@ import type { Holder } from '../../leasing/holder.ts'
 import { hasStopped, readIfStopped } from '../../leasing/stopped.ts'
 import { warnBeforeTtl } from '../../leasing/ttl-warning.ts'
 import type { BoxUse } from '../../leasing/use.ts'
-import { copyAdvice } from '../../model/lease/stopped.ts'
+import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
 import type { LeaseView, Access } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { CliError, exitCodes, usageError } from '../support/errors.ts'
@@ -45,6 +45,10 @@ export const noDetachedCommand = ({ id, slug }: LeaseView): never => {
   throw new CliError(`lease ${id} (${slug}) has no detached command; ${next}`, exitCodes.notFound)
 }
 
+/** An expired direct cloud machine cannot be renewed, but has its files until a cleanup deletes it. */
+const awaitsCleanup = ({ holder, lease }: LeaseHandle, now: number): boolean =>
+  Boolean(holder.direct) && !keepsFiles(lease) && !hasEnded(lease) && !lease.keep && Date.parse(lease.expiresAt) <= now
+
 export interface UsedBox {
   handle: LeaseHandle
   context: BoxContext
@@ -61,12 +65,13 @@ export const useBox = async (
   cli: Cli,
   flags: Flags,
   id: string,
-  mode: 'renew' | 'read',
+  wanted: 'renew' | 'read',
   work: (box: UsedBox) => Promise<void>,
   ifStopped?: (handle: LeaseHandle, access: Access, signal: AbortSignal) => Promise<void>,
 ): Promise<void> => {
   const holder = holderOf(cli, await cli.session(flags), flags)
   const handle = await attachLease(holder, id)
+  const mode = ifStopped && awaitsCleanup(handle, cli.io.now()) ? 'read' : wanted
   const interrupts = catchInterrupts()
   const interrupted = interrupts.abortOnNext()
   const connectTimeoutMs = flags['connectTimeout'] as number | undefined

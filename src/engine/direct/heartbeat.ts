@@ -37,6 +37,8 @@ export interface DirectHeartbeat extends Touch {
   onlyIfDue?: true
   /** The command that follows has a download or a `--sync-back`, which is not on record yet. */
   expectsResults?: boolean
+  /** A command is entering an existing box, perhaps to rescue its files, so this heartbeat deletes nothing. */
+  isEntering?: true
   /** Of a command that reuses the box by its name. */
   autoCleanup?: AutoCleanup
   /** The lease is about to be used from this repository. Missing: a plain heartbeat, which may come from anywhere. */
@@ -82,6 +84,7 @@ interface Expiry {
   hasGuardEnded: boolean
   /** The heartbeat reports the end of the box's last command. */
   hasCommandEnded: boolean
+  isEntering: boolean
   at: number
 }
 
@@ -93,14 +96,14 @@ const endExpired = async (
   runtime: DirectRuntime,
   file: LockedClaim,
   record: LeaseRecord & { claim: Claim },
-  { decision, hasGuardEnded, hasCommandEnded, at }: Expiry,
+  { decision, hasGuardEnded, hasCommandEnded, isEntering, at }: Expiry,
 ): Promise<LeaseholdError> => {
   const { lease, claim } = record
   const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
   const isBlocked = floorOf(notesOf(claim)) > at || (await deletionBlock(runtime, record)) !== null
   const box = { keepsFiles: keepsFiles(lease), hasStopped: keepsFiles(lease) && hasGuardEnded, isBlocked }
-  const end =
-    decision.kind === 'expire' ? decideEndAtTtl({ ...box, hasUncollected: hasResults(runtime.claims.resultFacts(lease.id)) }) : 'leave'
+  const hasUncollected = isEntering || hasResults(runtime.claims.resultFacts(lease.id))
+  const end = decision.kind === 'expire' ? decideEndAtTtl({ ...box, hasUncollected }) : 'leave'
   if (end !== 'leave') await updateLabels(runtime, record, { ...leaseFacts(lease), state: 'expired', keep: false, lastTouchedAt: at })
   // A command that outlived the TTL under a hold must not leave its grace period behind.
   if (isBlocked && hasCommandEnded && decision.kind === 'expire' && !hasGuardEnded) {
@@ -148,7 +151,7 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     if (decision.kind !== 'move') {
       const hasCommandEnded = touch.state === 'ready' && observed.labels['state'] === 'running'
       const expiry = { decision, hasGuardEnded: observed.guard?.kind === 'ended', hasCommandEnded, at: now }
-      throw await endExpired(runtime, file, { ...record, claim }, expiry)
+      throw await endExpired(runtime, file, { ...record, claim }, { ...expiry, isEntering: input.isEntering === true })
     }
     const renewed = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)
     const to = { ...renewed, waitMs: waitLabelOf(runtime, record, observed.labels, input) }
