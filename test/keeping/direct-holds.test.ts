@@ -136,6 +136,36 @@ describe('a direct hold', () => {
     expect(await inCi(`hold add ${lease.id} --reason wanted --for 2h`)).toMatchObject({ status: 0 })
   })
 
+  it('replaces a freeze if CI is set, unless the freeze covers no cloud', async () => {
+    const { run, environment, json, hoursLeft } = await openWorld()
+    const ci = { environment: { ...environment, CI: 'true' } }
+    const { status, err } = await run('freeze --reason wanted', ci)
+    expect([status, await json('freeze --list'), hoursLeft()]).toEqual([2, [], 0.5])
+    expect(await run(/"leasehold (.*)"/.exec(err)[1], ci)).toMatchObject({ status: 0 })
+    expect(hoursLeft()).toBe(25)
+    const local = directWorld()
+    expect(await local.run('freeze --reason wanted', { environment: { ...local.environment, CI: 'true' } })).toMatchObject({ status: 0 })
+  })
+
+  it.each([
+    ['', 'removed its deadline'],
+    ['--for 5h', 'moved its deadline to 20'],
+  ])('is why cleanup spares an expired machine (%s)', async (flags, why) => {
+    const { hold, pass, run } = await openWorld()
+    expect((await run('cleanup')).out).toContain('it has not expired')
+    await hold(flags)
+    pass(2 * hourMs)
+    expect((await run('cleanup')).out).toContain(`a hold or freeze has ${why}`)
+  })
+
+  it('without an end has no date in the forecast', async () => {
+    const { hold, lease, run } = await openWorld()
+    await hold()
+    const { forecast } = JSON.parse((await run(`explain ${lease.id} --json`)).out)
+    expect(forecast.summary[0]).toContain('at least another hour')
+    expect(JSON.stringify(forecast)).not.toMatch(/(?:9999|010000)-/)
+  })
+
   it('fails if its machine is already gone', async () => {
     const { lease, hold, cloud, pass } = await openWorld()
     cloud.end(lease.cloudID)

@@ -156,6 +156,14 @@ it('gives one line to the cleanups behind one hold', () => {
   expect(forecastText(forecast, 0)).toEqual([expect.stringMatching(/when the hold expires.*automatic cleanup/)])
 })
 
+it.each([
+  ['next-box', 'Before that'],
+  ['watcher-lives', 'Otherwise'],
+])('introduces a typed cleanup after %s with "%s"', (automatic, leadIn) => {
+  const causes = ['cleanup-run', automatic].map((condition) => ({ condition, dueAt: 1000 }))
+  expect(forecastText(forecastOf({ causes, next: [] }), 0)[1]).toContain(leadIn)
+})
+
 it('does not threaten a missing machine with its backstop, which stays in the JSON', () => {
   const backstop = { at: 9000, onlyStops: false, moves: true, isPostponed: false }
   const forecast = forecastOf({ causes: [{ condition: 'machine-missing', dueAt: 0 }], backstop, next: [] })

@@ -10,6 +10,8 @@ import { type Stay, stayReasons } from '../lease/stay.ts'
 import { isReady, type Claim } from './claim-file.ts'
 import { whyNotLabelled } from './claim.ts'
 import { decideExpiry } from './expiry.ts'
+import { floorOf, isHeldEndlessly } from './floor.ts'
+import { labelTime } from '../labels/index.ts'
 import { waitKey } from './labels.ts'
 import { decideDirect, directReasons, graceMsOf } from './table.ts'
 import type { GuardState } from './guard-files.ts'
@@ -200,6 +202,14 @@ const verdictOfStay = (stay: Stay, { leaseID }: Claim): CleanupVerdict => {
 const hasFiles = ({ guard, isGoing }: BoxRead & { kind: 'present' }, { provider }: Claim): boolean =>
   isGoing !== true && !(provider === 'kubernetes' && guard?.kind === 'ended')
 
+/** The lease itself may have expired long ago. */
+const withFloorText = (verdict: CleanupVerdict, labels: Readonly<Record<string, string>>, claim: Claim): CleanupVerdict => {
+  const floorAt = floorOf(claim.labels)
+  if (labels['expires_at'] !== labelTime(floorAt)) return verdict
+  const moved = isHeldEndlessly(labels) ? 'removed its deadline' : `moved its deadline to ${iso(floorAt)}`
+  return { ...verdict, why: `a hold or freeze has ${moved}` }
+}
+
 const byLabels = (sight: BoxRead & { kind: 'present' }, { claim, isKept, stay, nowMs }: CleanupFacts): CleanupVerdict => {
   const { labels, guard } = sight
   const decision = decideExpiry({ labels, guard, isKept }, nowMs)
@@ -207,7 +217,8 @@ const byLabels = (sight: BoxRead & { kind: 'present' }, { claim, isKept, stay, n
   // the box. The exception is `running`, which no create writes: then the claim is outdated, or the box was adopted elsewhere.
   if (!isReady(claim) && labels?.['state'] !== 'running')
     return verdictOf(decision.reason === 'keep' ? 'kept_unready' : 'create_interrupted')
-  if (labels === null || decision.action === 'skip') return decision
+  if (labels === null) return decision
+  if (decision.action === 'skip') return decision.reason === 'not_expired' ? withFloorText(decision, labels, claim) : decision
   const wrong = whyNotLabelled(labels, claim)
   if (wrong !== null) return verdictOf('not_ours', wrong)
   const stays = stay !== null && (stay.reason !== 'results' || hasFiles(sight, claim))

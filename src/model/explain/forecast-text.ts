@@ -1,5 +1,6 @@
 /** Puts a forecast into words. No code reads them. */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
+import { endlessMs } from '../direct/floor.ts'
 import { shortPlanId } from '../sweep/limits.ts'
 import type { ForecastView } from '../wire/forecast.ts'
 import { scheduledDeletion, type Blocker, type Condition, type End, type Forecast, type Standing } from './forecast.ts'
@@ -80,6 +81,9 @@ const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
   'cleanup-run': ({ dueAt }, now) => `will be deleted if you run "leasehold cleanup"${dueAt > now ? ` at ${iso(dueAt)} or later` : ''}`,
 }
 
+/** For a direct machine whose deadline a hold without an end has removed. */
+const untilLifted = 'will stay for at least another hour, unless you stop it'
+
 const standingTexts: Record<Standing, string> = {
   deleted: 'already deleted',
   'never-created': 'nothing to delete',
@@ -121,7 +125,7 @@ const blockText = ({ kind, id }: Blocker, end: End | undefined): string => {
 /** The first is a predicate, and the others are sentences. */
 const endTexts = (end: WordedEnd, now: number): string[] => {
   const { blockedBy, dueAt, earliest, latest, renewableUntil } = end
-  const own = predicates[end.condition](end, now)
+  const own = dueAt >= endlessMs ? untilLifted : predicates[end.condition](end, now)
   if (earliest === dueAt) {
     const renewal =
       renewableUntil === dueAt
@@ -146,7 +150,7 @@ const endTexts = (end: WordedEnd, now: number): string[] => {
 /** How a sentence about a later end begins. */
 const leadIn = (end: End | null, first: End | null): string => {
   if (first?.condition === 'machine-missing') return 'If the machine still exists, it'
-  if (end?.by === 'cleanup' && first?.by === 'auto-cleanup') return 'Before that, it'
+  if (end?.by === 'cleanup' && first?.condition === 'next-box') return 'Before that, it'
   if (end?.by === 'backstop') return 'If it still runs, it'
   if (first?.by === 'guard' || first?.condition === 'still-attached')
     return first.action === 'stop' ? 'The stopped box' : 'What remains of it'

@@ -12,6 +12,7 @@ import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { requireScope, scopesOfProject } from '../access/scopes.ts'
+import { refuseEndless } from './hold-endless.ts'
 
 const freezeView = (row: FreezeRow): FreezeView => ({
   scope: row.scope,
@@ -43,6 +44,7 @@ export const addFreeze = async (context: EngineContext, actor: Actor, input: { s
   const scope = input.scope ?? everyScope
   const row = await context.store.write(async (tx) => {
     await requireFreezable(tx, actor, scope)
+    if (context.isCi) await refuseEndless(tx, 'freeze', 'scope', scope)
     const frozen = await freeze(tx, { scope, reason, created_by: actor.name })
     await appendEvents(tx, [
       event(tx, 'freeze.added', { scope, reason }, { project: actor.project, actor: actor.name, targets: [target(scope)] }),

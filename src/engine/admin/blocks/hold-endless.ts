@@ -2,10 +2,12 @@
 import { LeaseholdError } from '../../../model/errors.ts'
 import { keepsFiles } from '../../../model/lease/stopped.ts'
 import type { HoldView } from '../../../model/wire/index.ts'
+import { everyScope } from '../../../store/holds.ts'
 import type { Session } from '../../../store/store.ts'
 import { parseResourceName } from './hold-target.ts'
 
 const providersUnder = async ({ db }: Session, type: HoldView['targetType'], id: string): Promise<{ provider: string }[]> => {
+  if (type === 'scope' && id === everyScope) return db.selectFrom('backends').select('provider').execute()
   if (type === 'resource') return [parseResourceName(id)]
   if (type === 'project' || type === 'scope') return db.selectFrom('backends').select('provider').where(type, '=', id).execute()
   return db
@@ -15,11 +17,21 @@ const providersUnder = async ({ db }: Session, type: HoldView['targetType'], id:
     .execute()
 }
 
+const remedies = {
+  hold: 'Give it an end, such as --for 24h',
+  freeze: 'Use a hold with an end instead: "leasehold hold add default --type project --reason TEXT --for 24h"',
+}
+
 /** @throws LeaseholdError bad_request if the target can include a cloud machine or pod */
-export const refuseEndlessHold = async (session: Session, type: HoldView['targetType'], id: string): Promise<void> => {
+export const refuseEndless = async (
+  session: Session,
+  block: keyof typeof remedies,
+  type: HoldView['targetType'],
+  id: string,
+): Promise<void> => {
   if ((await providersUnder(session, type, id)).every(keepsFiles)) return
   throw new LeaseholdError(
     'bad_request',
-    "no hold was added: CI is set, and once this job's data folder is gone, nothing can lift a hold on a cloud machine, which is then billed without limit. Give it an end, such as --for 24h",
+    `no ${block} was added: CI is set, and once this job's data folder is gone, nothing can lift a ${block} on a cloud machine, which is then billed without limit. ${remedies[block]}`,
   )
 }

@@ -25,7 +25,7 @@ import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
 import { uncoveredWarnings } from './hold-uncovered.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { requireScope } from '../access/scopes.ts'
-import { refuseEndlessHold } from './hold-endless.ts'
+import { refuseEndless } from './hold-endless.ts'
 
 export interface HoldInput {
   targetType: HoldView['targetType']
@@ -141,7 +141,7 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
   const { row, seen } = await context.store.write(async (tx) => {
     const target = await targetOf(tx, actor, input, ownership)
     const until = input.durationSeconds == null ? null : tx.now + input.durationSeconds * 1000
-    if (until === null && context.isCi) await refuseEndlessHold(tx, input.targetType, target.id)
+    if (until === null && context.isCi) await refuseEndless(tx, 'hold', input.targetType, target.id)
     const hold = await putHold(tx, {
       id: `hd_${uuidv7Hex(tx.now)}`,
       target_type: input.targetType,
