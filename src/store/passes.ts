@@ -11,7 +11,11 @@ export const timerPassFile = (data: string): string => join(data, 'direct', 'las
 export const readPass = (file: string): Pass | null => {
   const stat = statSync(file, { throwIfNoEntry: false })
   if (stat === undefined) return null
-  const error = readFileSync(file, 'utf8').trim().split('\n').at(-1)
+  const error = readFileSync(file, 'utf8')
+    .trim()
+    .split('\n')
+    .at(-1)
+    ?.replace(/^leasehold: /, '')
   return { at: Math.floor(stat.mtimeMs), error: error || null }
 }
 

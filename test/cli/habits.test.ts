@@ -11,6 +11,8 @@ it.each([
   ['warmup dev', 'warmup --slug'],
   ['warmup --name dev', '--slug'],
   ['hold dev', 'hold add'],
+  ['hold delete dev', 'hold remove'],
+  ['prune status', 'leasehold swarm'],
   ['hold lsit', 'did you mean list?'],
   ['stop --all', 'stop --mine'],
   ['run --rm -- ls', 'omit --rm'],

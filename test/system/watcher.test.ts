@@ -149,7 +149,7 @@ it('records a revoked token, until a command that reaches the account replaces i
   cloud.inject(() => isRevoked && refusal(401, 'unauthorized'))
   pass(hourMs)
   expect(await runsPass()).toContain(id)
-  expect((await cli('list')).err).toMatch(/may still be billed, because the watcher of backend hetzner failed at/)
+  expect((await cli('list')).err).toMatch(/may still be billed, because the watcher of backend hetzner failed at \S+ lh_/)
   isRevoked = false
   expect(await cli('doctor')).toMatchObject({ status: 1, out: expect.stringContaining('unattended cleanup') })
   await ends()

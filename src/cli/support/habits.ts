@@ -11,12 +11,13 @@ const commands: readonly (readonly [typed: string[], advice: string])[] = [
   [['copy', 'scp'], 'to copy files, use "leasehold cp"'],
   [['unfreeze'], 'to resume deletions, use "leasehold freeze --lift"'],
   [['auth', 'context'], 'use "leasehold login URL" or "leasehold whoami"'],
-  [['apply', 'deploy', 'stack', 'diff'], 'for Swarm applications, see "leasehold swarm --help"'],
+  [['apply', 'deploy', 'stack', 'diff', 'prune'], 'for Swarm applications, see "leasehold swarm --help"'],
 ]
 
 /** @param path the parent command, such as `leasehold hold` */
 export const commandHint = (path: string, word: string): string | undefined => {
-  if (path === 'leasehold hold') return 'to protect a lease or resource, use "leasehold hold add NAME --reason TEXT"'
+  if (path === 'leasehold hold')
+    return 'to protect a lease or resource, use "leasehold hold add NAME --reason TEXT"; to lift a hold, "leasehold hold remove NAME"'
   return path === 'leasehold' ? commands.find(([typed]) => typed.includes(word))?.[1] : undefined
 }
 
