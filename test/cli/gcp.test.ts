@@ -54,7 +54,7 @@ it('needs no settings for doctor and a first lease, and keeps a boot disk whose 
 it('falls back to the next zone, and says that a machine without a service account has no guard', async () => {
   await setUp('direct')
   gcp.failure = (type, zone) => (type === 'insert' && zone === 'us-central1-a' ? [503, 'ZONE_RESOURCE_POOL_EXHAUSTED'] : undefined)
-  expect(await warmup()).toMatchObject({ status: 0, err: expect.stringMatching(/is not armed: .*guardServiceAccount/) })
+  expect(await warmup()).toMatchObject({ status: 0, err: expect.stringContaining('is deleted, with its files, when it expires') })
   expect((await cli('doctor --provider gcp')).out).toMatch(/warning.*Compute Engine deletes it 12h ?10m after its TTL/)
   expect([...gcp.instances.values()].map(({ zone }) => zone.split('/').at(-1))).toEqual(['us-central1-b'])
 })

@@ -46,7 +46,7 @@ withOwnDocker('a box of an earlier version', () => {
     await expect(running).rejects.toMatchObject({ stderr: expect.stringContaining('interrupted') })
     expect(unsaved()).toMatchObject([{ kind: 'unknown' }, { kind: 'edits' }])
     await pass(5 * 24 * 60)
-    expect((await json('cleanup')).decisions).toContainEqual(expect.objectContaining({ reason: 'unsaved' }))
+    expect((await json('cleanup --yes')).decisions).toContainEqual(expect.objectContaining({ reason: 'unsaved' }))
     await ok('run --sync-back')
     expect(home('cat code')).toBe('edited\n')
     expect((await previous('heartbeat', '.')).stdout).toContain('Renewed')

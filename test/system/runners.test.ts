@@ -207,7 +207,7 @@ it('shows the effective jobTimeout, and the declared sets after a mistyped name'
 it('fails the check for public repositories unless the set allows them, and fails the check without a download', async () => {
   expect(Object.keys(await checks([]))).toEqual(['status', 'coordinator', 'github', 'jobTimeout'])
   github.isPublic = true
-  expect(await checks([])).toMatchObject({ status: 1, public: expect.stringMatching(/^error: runner group "default" admits public/) })
+  expect(await checks([])).toMatchObject({ status: 3, public: expect.stringMatching(/^error: runner group "default" admits public/) })
   expect((await checks([], { github: `${github.origin}/acme/web` })).public).toContain('acme/web is public')
   expect(await checks([], { allowPublic: true })).not.toHaveProperty('public')
   github.intercept = (line, proceed) => (line.endsWith('runner-groups') ? { status: 403, text: '' } : proceed())

@@ -54,7 +54,7 @@ guestSuite('under systemd', () => {
       printed remove | sh -ex
       find .config/systemd "$LEASEHOLD_DATA" -name 'leasehold-cleanup*' > /out/left
       echo ${token} > token
-      leasehold cleanup --provider process --dry-run > /out/plain`
+      leasehold cleanup --provider process --dry-run --yes > /out/plain`
     const script = `useradd --create-home --uid 1500 ann
       systemctl start systemd-logind
       # Without polkit, only root may do this.
