@@ -71,7 +71,7 @@ const simulated = [
     { coordinator: 'stop stop' },
   ],
   ['an unknown reuse name', [warm, 'stop --reuse other'], 'list'],
-  ['a work tree without a box', [warm, 'stop --reuse .'], 'list'],
+  ['a work tree without a box', [gitInit, warm, 'stop --reuse .'], 'list'],
   ['a work tree whose lease has ended', [gitInit, 'warmup --reuse .', 'stop --reuse .', 'status .'], 'explain'],
   ['an unknown lease', [warm, 'status other'], { direct: 'list cleanup', coordinator: 'list list' }],
   ['a deleted box', [warm, 'stop one', 'status one'], { direct: 'status', coordinator: 'status list' }],
@@ -85,7 +85,7 @@ const simulated = [
   ['an expired lease', [warm, pass(120), 'list'], { direct: '' }],
   ['a new lease beside an expired one', [warm, pass(120), 'warmup --json'], { direct: '' }],
   ['a stop from another repository', [warm, stop], { direct: 'stop' }, { from: 'b' }],
-  ['a hold', [warm, hold], { direct: 'stop' }],
+  ['a hold', [warm, hold], { direct: '' }],
   ['a blocked deletion', [warm, hold, stop], { direct: 'stop explain', coordinator: 'explain' }, { fix: ['hold remove one'] }],
   [
     'a keep label',
@@ -99,7 +99,7 @@ const simulated = [
   ['a failed deletion', [warm, fault('delete', 'error-before'), stop], { direct: 'stop', coordinator: 'status' }, cleared],
   ['a denied deletion', denied, 'explain stop', cleared],
   ['a failed cleanup', [...denied, 'cleanup'], { direct: 'admin' }],
-  ['an unfinished deletion', [...denied, 'status'], { direct: 'list stop cleanup cleanup' }, cleared],
+  ['an unfinished deletion', [...denied, 'status'], { direct: 'list stop cleanup stop' }, cleared],
   [
     'the machines of a coordinator',
     [warm, 'status'],
@@ -110,7 +110,7 @@ const simulated = [
   ['a closed removal', [...denied, exhaust, removal('close', ' --reason manual'), stop], { direct: 'admin', coordinator: 'admin admin' }],
   ['a missing member', missingMember, 'admin'],
   ['the receipt of a failed deletion', [...denied, `receipt ${id}`], 'explain receipt'],
-  ['a failed create', [fault('delete', 'denied'), fault('tag', 'denied'), warm], { direct: 'doctor stop' }, cleared],
+  ['a failed create', [fault('delete', 'denied'), fault('tag', 'denied'), warm], { direct: 'doctor stop admin cleanup' }, cleared],
   ['a create without an answer', [behind(loseAnswer, 'warmup')], { coordinator: 'status stop' }],
   [
     'a cancelled create',
