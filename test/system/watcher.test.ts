@@ -55,7 +55,10 @@ const open = async (provider = 'hetzner', system = 'linux') => {
   }
   const claims = openClaims(root)
   const lastPass = () => (existsSync(join(folder, 'last-pass')) ? readFileSync(join(folder, 'last-pass'), 'utf8') : null)
+  const isPass = (line) => line.includes(`${root}\0--watch\0`) && !line.includes('leasehold-watcher')
   const runsPass = async () => {
+    // A pass sets its next time as it exits, which would undo the wake.
+    await until(() => !listPids().map(commandLine).some(isPass), 'the previous pass has exited')
     rmSync(join(folder, 'last-pass'), { force: true })
     wake()
     return (await until(() => lastPass() !== null && [lastPass()], 'a pass ends', 60_000))[0]
