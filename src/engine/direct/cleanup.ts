@@ -23,7 +23,7 @@ import {
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { clockProblems, surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
-import { stayFor } from '../../model/lease/stay.ts'
+import { resultsWaitMs, stayFor } from '../../model/lease/stay.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
@@ -187,7 +187,9 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   const decided = claim === null ? verdictOf('never_made') : await classify(run, record, { claim, nowMs: now, stay })
   const verdict = run.graceMs !== undefined && keepsFiles(record.lease) ? onlyIfStopped(decided) : decided
   if (due && verdict.waitsUntil !== undefined) {
-    if (seenAt(due) === null && run.mode === 'delete') file.write(due.claim, withNotes(due.claim, { reportedAt: String(now) }))
+    // The stored start must give the time that is printed.
+    const since = stay?.reason === 'results' ? stay.until - resultsWaitMs : now
+    if (seenAt(due) === null && run.mode === 'delete') file.write(due.claim, withNotes(due.claim, { reportedAt: String(since) }))
     const stop = stopCommand([{ leaseID: file.leaseID, isClaimedElsewhere: isClaimedElsewhere(runtime, file.leaseID) }])
     return withWaitAdvice(verdict, await priceOf(runtime, record), stop)
   }
