@@ -51,7 +51,7 @@ const stateOf = ({ status, cleanup, costs, notifications }: SharedState): Regist
   gauge('instances', 'Instances by state.', ['state'], by('state', status.counts.instances))
   gauge('removals', 'Removals by state.', ['state'], by('state', status.counts.removals))
   gauge('findings', 'Open findings by code.', ['code'], by('code', status.findingsByCode))
-  const failing = (status.failingBackends ?? []).map(({ project, backend, work = 'reads' }) => [{ project, backend, work }, 1] as const)
+  const failing = (status.failingBackends ?? []).map(({ project, backend, work }) => [{ project, backend, work }, 1] as const)
   gauge('backend_failing', 'Present while the creates or reads of a backend keep failing.', ['project', 'backend', 'work'], failing)
   single('review_resources', 'Resources that wait for an operator.', status.review.resources)
   single('review_oldest_age_seconds', 'Age of the oldest finding that waits for an operator.', status.review.oldestAgeSeconds)

@@ -153,7 +153,7 @@ eachStore('an account whose listings fail', (open) => {
       await w.store.read(({ db }) => db.selectFrom('removals').select('id').where('failures', '>', 0).executeTakeFirst()),
       'the deletion has failed',
     ).toBeDefined()
-    for (let i = 0; i < 4; i++) expect((await w.round())?.why).toContain('1 deletion failed')
+    for (let i = 0; i < 4; i++) expect((await w.round())?.why.join()).toContain('1 deletion failed')
     expect(await circuits(w)).toEqual([])
   })
 

@@ -108,7 +108,7 @@ eachStore('resource ownership in a sweep', (open) => {
     expect(await failures(), 'it fails').toBeGreaterThan(0)
     const { box: other } = await w.orphan()
     const first = await w.round()
-    expect(first).toMatchObject({ outcome: 'failed', why: ['1 deletion failed'] })
+    expect(first).toMatchObject({ outcome: 'failed', why: [expect.stringMatching(/^1 deletion failed \(test-box\d+\)$/)] })
     const before = await w.cleanup()
     const second = await w.round()
     expect(second).toMatchObject({ outcome: 'failed', plan: { kind: 'begin', removals: [`scripted/here/${other.resource.nativeId}`] } })

@@ -1,7 +1,7 @@
 import type { KeepingView } from '../wire/keeping.ts'
 
 /** Why a discard cannot delete the group; null if it can. */
-export const discardRefusal = ({ name, signs, remaining: [other] = [] }: KeepingView): string | null => {
+export const discardRefusal = ({ name, signs, remaining: [other] }: KeepingView): string | null => {
   if (signs.length === 0 && other) return `that resource has no sign to discard. ${name} is kept by another (${other.text}); name that one`
   if (signs.length === 0) return `nothing keeps ${name}, so there is nothing to discard; "leasehold explain" shows when it will be deleted`
   const firm = signs.find(({ discardable }) => !discardable)

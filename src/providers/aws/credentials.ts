@@ -63,7 +63,10 @@ const fromSdk = async (source: ReturnType<typeof profileOf>, region: string): Pr
   // The SDK's SSO sources drop a request's status from their errors. Its logger still gets it.
   let requestError: unknown
   const ignore = (): void => {}
-  const logger = { debug: ignore, info: ignore, warn: ignore, error: (entry?: { error?: unknown }) => void (requestError = entry?.error) }
+  const noteError = (entry?: { error?: unknown }): void => {
+    requestError = entry?.error
+  }
+  const logger = { debug: ignore, info: ignore, warn: ignore, error: noteError }
   // `clientConfig` reaches the clients that exchange credentials. A region in it would override the profile's `sso_region`.
   const options = { ...source, ignoreCache: true, clientConfig: { requestHandler: outboundHandler(), logger } }
   const named = source.profile ? { credentials: ini.fromIni(options) } : {}

@@ -63,7 +63,12 @@ export const challengeError = (wwwAuthenticate: string | undefined, endpoint: st
   const claims = /\bclaims="([\w+/=-]+)"/.exec(wwwAuthenticate ?? '')?.[1]
   if (claims === undefined) return null
   const login = `az login --scope ${shellWord(`${endpoint}/.default`)} --claims-challenge ${shellWord(claims)}`
-  return new CloudError('credentials', 'ClaimsChallenge', `${action} needs a stronger sign-in, such as multi-factor authentication. Run "${login}"`, action)
+  return new CloudError(
+    'credentials',
+    'ClaimsChallenge',
+    `${action} needs a stronger sign-in, such as multi-factor authentication. Run "${login}"`,
+    action,
+  )
 }
 
 /** @param status 0 for the error of a failed operation */

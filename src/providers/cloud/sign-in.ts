@@ -20,4 +20,8 @@ export const isOutage = (failure: unknown): boolean => {
 }
 
 export const signInOutage = (cloud: string, cause: string): CloudError =>
-  new CloudError('failed', 'SignInUnavailable', `the sign-in service of ${cloud} is unavailable (${cause}). Try again, and check the network and any proxy`)
+  new CloudError(
+    'failed',
+    'SignInUnavailable',
+    `the sign-in service of ${cloud} is unavailable (${cause}). Try again, and check the network and any proxy`,
+  )
