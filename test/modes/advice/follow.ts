@@ -101,7 +101,9 @@ export const follow = async (computer, command, { from, variables, effect }) => 
     .replaceAll(/\b[A-Z]{2,}\b/g, (word) => ({ ...values, ID: id, LEASE: id, HOST: computer.host })[word] ?? word)
   const [lease, folder] = [await now(), resolve(computer.root, from)]
   const { status, out, err } = await computer.cli(line, from, variables, () => Promise.resolve('y'))
-  expect(status, `${line}: ${err}`).toBeLessThanOrEqual(reportsProblems.test(line) ? 1 : 0)
+  // A hold on the remains of a lost machine is recorded, and says that the rest is gone.
+  const isLateHold = line.startsWith('hold add') && err.includes('It protects only what remains')
+  expect(status, `${line}: ${err}`).toBeLessThanOrEqual(reportsProblems.test(line) || isLateHold ? 1 : 0)
   if (shell.length > 0) execFileSync('sh', ['-c', shell.join(' && ')], { cwd: folder })
   await (effect ?? effects.find(([pattern]) => pattern.test(line))[1])({ computer, line, out, err, lease, now, folder })
   if (shell.length > 0) rmSync(line.split(' ')[2], { recursive: true })
