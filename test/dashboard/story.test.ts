@@ -47,9 +47,12 @@ browserSuite('the dashboard and the command line', () => {
     await page.waitForFunction(() => !document.querySelector('.loading'))
   }
   const confirm = async (page, name, within = page) => {
+    const reasons = page.getByRole('textbox', { name: 'Reason' })
+    // A dialog that is already open has a reason of its own.
+    const reason = reasons.nth(within === page ? 0 : await within.getByRole('textbox', { name: 'Reason' }).count())
     await within.getByRole('button', { name }).first().click()
-    await page.getByRole('textbox', { name: 'Reason' }).last().fill('a test')
-    await page.keyboard.press('Enter')
+    await reason.fill('a test')
+    await reason.press('Enter')
   }
   const badges = (page, column) => page.locator(`[data-label=${column}] .badge:first-child`).allTextContents()
   /** One column of a command's table. */
