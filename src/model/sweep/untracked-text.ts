@@ -2,7 +2,7 @@
 import { counted } from '../../lib/counted.ts'
 import type { UntrackedView } from '../wire/index.ts'
 
-export const untrackedTexts: Record<UntrackedView['why'], string> = {
+const untrackedTexts: Record<UntrackedView['why'], string> = {
   'no-ref': 'it has no ref tag',
   'unknown-ref': 'this database did not issue its ref',
   'other-installation': 'another installation created it',

@@ -1,7 +1,7 @@
 /** Backends, their sweeps, and what each sweep covered. */
 import type { JSX } from 'preact'
 import type { BackendView, SweepView } from '../../../src/model/wire/index.ts'
-import { untrackedTexts } from '../../../src/model/sweep/untracked-text.ts'
+import { untrackedReason } from '../../../src/model/sweep/untracked-text.ts'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import { Freeze } from '../action.tsx'
 import { BlocksOf } from '../alerts.tsx'
@@ -126,7 +126,7 @@ const Untracked = ({ sweep: { untracked } }: { sweep: SweepView }): JSX.Element 
             </>
           ),
           Owner: ({ owner }) => owner,
-          Why: ({ why }) => sentence(untrackedTexts[why]),
+          Why: (one) => sentence(untrackedReason(one)),
           Expired: ({ expiredAt }) => <Time at={expiredAt} />,
         }}
         empty={<></>}
