@@ -81,7 +81,7 @@ const shapes: Partial<Record<SettingName, Schema>> = {
     max: { type: 'integer', minimum: 0, maximum: mostRunners, default: 10, description: 'The most runners at a time.' },
     jobTimeout: {
       type: ['string', 'integer'],
-      default: '1h',
+      default: '6h',
       description: "The longest job. A lease's TTL is 15 minutes more, or 1 hour with min.",
     },
     allowPublic: { type: 'boolean', description: 'Take jobs although public repositories can use the set.' },

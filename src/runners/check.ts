@@ -5,7 +5,7 @@ import { withDeadline } from '../lib/deadline.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { hex } from '../lib/ids.ts'
 import { errorText } from '../lib/redact.ts'
-import { placeRunners, ttlSecondsOf } from '../model/runners/placement.ts'
+import { placeRunners, ttlSecondsOf, type PlacedSet } from '../model/runners/placement.ts'
 import { bootSeconds } from '../model/runners/scale.ts'
 import type { RunnerSet } from '../model/settings/runners.ts'
 import type { BackendView, FleetView, ProjectView, SessionView } from '../model/wire/index.ts'
@@ -26,8 +26,7 @@ type Result = Omit<RunnerCheck, 'project' | 'set'>
 /** Waiting may fix it, so the controller retries instead of exiting. */
 export const isPassing = (error: unknown): boolean => isTransient(error) || (error instanceof GitHubError && error.transient)
 
-/** @returns the backend of the set's leases */
-export const checkCoordinator = async (client: Client, set: RunnerSet): Promise<BackendView> => {
+export const checkCoordinator = async (client: Client, set: RunnerSet): Promise<PlacedSet> => {
   const { session: who } = await client.get<{ session: SessionView }>('/v1/session')
   if (who.role === 'reader')
     throw invalidSettings(`the token "${who.name}" has the role reader and cannot create leases. Use one with the role user`)
@@ -38,7 +37,7 @@ export const checkCoordinator = async (client: Client, set: RunnerSet): Promise<
   const { fleets } = project ? await client.get<{ fleets: FleetView[] }>('/v1/fleets', options) : { fleets: [] }
   const place = placeRunners(set, { project, backends, fleets })
   if ('problem' in place) throw invalidSettings(place.problem)
-  return place.backend
+  return place
 }
 
 const attempt = (name: Result['name'], work: () => Promise<string>): Promise<Result> =>
@@ -47,10 +46,11 @@ const attempt = (name: Result['name'], work: () => Promise<string>): Promise<Res
     (error: unknown) => ({ name, level: 'error', message: errorText(error) }),
   )
 
-export const checkTimeout = (set: RunnerSet): Result => {
-  if (set.hasJobTimeout)
-    return { name: 'jobTimeout', level: 'ok', message: `every job gets at least ${formatDuration(set.jobTimeoutSeconds * 1000)}` }
-  const message = "jobTimeout is not set, so jobs are stopped after about 1h. Set jobTimeout: 6h to match GitHub's own limit"
+export const checkTimeout = (declared: RunnerSet, { set }: PlacedSet): Result => {
+  const time = formatDuration(set.jobTimeoutSeconds * 1000)
+  if (set.jobTimeoutSeconds === declared.jobTimeoutSeconds)
+    return { name: 'jobTimeout', level: 'ok', message: `every job gets at least ${time}` }
+  const message = `jobs are stopped after about ${time}, to fit the project's maxTtl and the fleet's TTL. Raise those, or set jobTimeout: ${time}`
   return { name: 'jobTimeout', level: 'warning', message }
 }
 
@@ -78,12 +78,15 @@ const downloadProblems = async (github: GitHub, set: RunnerSet): Promise<Result[
 
 export const checkSet = async (client: Client, github: GitHub, set: RunnerSet): Promise<Result[]> => {
   const problems: Result[] = []
+  const timeout: Result[] = []
   const results = await Promise.all([
     attempt('coordinator', async () => {
-      const { name, provider } = await checkCoordinator(client, set)
+      const placed = await checkCoordinator(client, set)
+      timeout.push(checkTimeout(set, placed))
+      const { name, provider } = placed.backend
       const place = `${set.fleet === undefined ? '' : `fleet ${set.fleet}, `}backend ${name} (${provider})`
       const idle = set.min === 0 ? '' : `; min keeps ${set.min} idle and billed`
-      return `up to ${set.max} leases on ${place}, with a TTL of ${formatDuration(ttlSecondsOf(set) * 1000)}${idle}`
+      return `up to ${set.max} leases on ${place}, with a TTL of ${formatDuration(ttlSecondsOf(placed.set) * 1000)}${idle}`
     }),
     attempt('github', async () => {
       const { groupId, found } = await github.findSet()
@@ -92,7 +95,7 @@ export const checkSet = async (client: Client, github: GitHub, set: RunnerSet): 
       return `may manage the runners of ${set.github.url}; the scale set ${found ? `exists (id ${found.id})${move}` : 'will be created at the start'}`
     }),
   ])
-  return [...results, ...problems, checkTimeout(set)]
+  return [...results, ...problems, ...timeout]
 }
 
 const deletionMs = 300_000

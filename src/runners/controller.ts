@@ -6,6 +6,7 @@ import { messageOf } from '../client/errors.ts'
 import type { Client } from '../client/index.ts'
 import { http } from '../lib/node-http.ts'
 import { errorText } from '../lib/redact.ts'
+import type { PlacedSet } from '../model/runners/placement.ts'
 import type { RunnerSet } from '../model/settings/runners.ts'
 import type { Logger } from '../telemetry/log.ts'
 import { createRunnerMetrics } from '../telemetry/runner-metrics.ts'
@@ -38,15 +39,13 @@ export interface ControllerOptions extends RunnersOptions {
 const openGitHub = ({ environment, data }: RunnersOptions, set: RunnerSet, stop: AbortSignal): GitHub =>
   createGitHub(set, environment, networkTransport(environment), openSetMemory(data.value, set), stop)
 
-/** @throws unless the coordinator can give the set its boxes */
-const openMachines = async (
+const openMachines = (
   options: RunnersOptions,
-  set: RunnerSet,
+  { set, backend }: PlacedSet,
   github: GitHub,
   reporter: Reporter = silentReporter,
-): Promise<Machines> => {
+): Machines => {
   const { client, data, environment, folder } = options
-  const backend = await checkCoordinator(client, set)
   const keeper = openClaimKeeper({ client, data, folder, reporter })
   const context = { client, claims: keeper.store, environment, folder, reporter }
   return createMachines(context, keeper, set, backend.name, () => github.downloads())
@@ -60,8 +59,10 @@ export const checkRunners = async (options: RunnersOptions & { boot: boolean; si
   const check = async (set: RunnerSet): Promise<RunnerCheck[]> => {
     const github = openGitHub(options, set, options.signal)
     const results = await checkSet(options.client, github, set)
-    if (options.boot && results.every(({ level }) => level !== 'error'))
-      results.push(...(await checkBoot(await openMachines(options, set, github), set, options.signal)))
+    if (options.boot && results.every(({ level }) => level !== 'error')) {
+      const placed = await checkCoordinator(options.client, set)
+      results.push(...(await checkBoot(openMachines(options, placed, github), set, options.signal)))
+    }
     return results.map((result) => ({ project: set.project, set: set.name, ...result }))
   }
   return (await Promise.all(options.sets.map(check))).flat()
@@ -71,7 +72,8 @@ export const checkRunners = async (options: RunnersOptions & { boot: boolean; si
 export const deleteRunnerSet = async (options: RunnersOptions, set: RunnerSet): Promise<SetDeletion> => {
   try {
     const github = openGitHub(options, set, new AbortController().signal)
-    return await deleteScaleSet(set, github, await openMachines(options, set, github))
+    const placed = await checkCoordinator(options.client, set)
+    return await deleteScaleSet(set, github, openMachines(options, placed, github))
   } catch (error) {
     throw ofSet(set, error)
   }
@@ -98,14 +100,13 @@ export const runRunners = async (options: ControllerOptions): Promise<void> => {
   const closeMetrics = options.metrics && (await serveMetrics(metrics, options.metrics.host, options.metrics.port))
   const refused = new Set<RunnerSet>()
 
-  const awaitMachines = async (set: RunnerSet, github: GitHub, log: Logger): Promise<Machines> => {
-    const reporter = { ...silentReporter, notice: (text: string) => log.info(text), warn: (text: string) => log.warn(text) }
+  const awaitPlace = async (set: RunnerSet, github: GitHub, log: Logger): Promise<PlacedSet> => {
     for (;;) {
       try {
-        const machines = await openMachines(options, set, github, reporter)
+        const placed = await checkCoordinator(options.client, set)
         await github.findSet()
         refused.delete(set)
-        return machines
+        return placed
       } catch (error) {
         if (!isPassing(error)) refused.add(set)
         if (refused.size === options.sets.length) throw ofSet(set, error)
@@ -119,10 +120,11 @@ export const runRunners = async (options: ControllerOptions): Promise<void> => {
     const log = options.log.child({ set: set.name })
     const meter = metrics.meter(set.project, set.name)
     const github = openGitHub(options, set, stop)
-    const machines = await awaitMachines(set, github, log)
-    const timeout = checkTimeout(set)
+    const placed = await awaitPlace(set, github, log)
+    const timeout = checkTimeout(set, placed)
     if (timeout.level === 'warning') log.warn(timeout.message)
-    await listen({ set, github, machines, log, meter }, stop)
+    const reporter = { ...silentReporter, notice: (text: string) => log.info(text), warn: (text: string) => log.warn(text) }
+    await listen({ set: placed.set, github, machines: openMachines(options, placed, github, reporter), log, meter }, stop)
   }
   const serving = options.sets.map(serve)
   try {

@@ -1,3 +1,4 @@
+import { placeRunners } from '../../src/model/runners/placement.ts'
 import { expect, it } from 'vitest'
 import { keepLabel } from '../../src/model/labels/keep.ts'
 import { checkUserLabels } from '../../src/model/labels/index.ts'
@@ -20,8 +21,26 @@ const set = { github: 'https://git.example.org/acme', tokenEnv: 'TOKEN' }
 
 it('gives a set its defaults', () => {
   expect(parseRunners(JSON.stringify({ 'ci/big': { ...set, type: 'large' } }))).toMatchObject([
-    { project: 'ci', name: 'big', group: 'default', max: 10, jobTimeoutSeconds: 3600, allowProcess: false, machine: { type: 'large' } },
+    { project: 'ci', name: 'big', group: 'default', max: 10, jobTimeoutSeconds: 21_600, allowProcess: false, machine: { type: 'large' } },
   ])
+})
+
+it.each([
+  ["GitHub's six hours", {}, null, null, { set: { jobTimeoutSeconds: 21_600 } }],
+  ['the same under a wide limit', {}, 86_400, null, { set: { jobTimeoutSeconds: 21_600 } }],
+  ["what the project's limit leaves", {}, 7200, null, { set: { jobTimeoutSeconds: 6300 } }],
+  ['less with idle runners', { min: 1 }, 7200, null, { set: { jobTimeoutSeconds: 3600 } }],
+  ['what the shorter of two limits leaves', { fleet: 'warm' }, 7200, 5400, { set: { jobTimeoutSeconds: 4500 } }],
+  ['a refusal instead of under an hour', {}, 3600, null, { problem: expect.stringContaining('jobTimeout 1h and 15m') }],
+  ['a refusal instead of less than it asked for', { jobTimeout: '6h' }, 7200, null, { problem: expect.stringContaining('jobTimeout 6h') }],
+])('gives a job %s', (_, change, maxTtlSeconds, ttlSeconds, expected) => {
+  const [declared] = parseRunners(JSON.stringify({ big: { ...set, ...change } }))
+  const offer = {
+    project: { deletedAt: null, maxTtlSeconds },
+    backends: [{ name: 'cloud', provider: 'aws', isDefault: true, deletedAt: null }],
+    fleets: [{ name: 'warm', backend: 'cloud', ttlSeconds, deletedAt: null }],
+  }
+  expect(placeRunners(declared, offer)).toMatchObject(expected)
 })
 
 it.each([

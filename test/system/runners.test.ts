@@ -67,7 +67,7 @@ it('checks an App and a token for an organisation, a repository and an enterpris
       [
         { name: 'coordinator', level: 'ok' },
         { name: 'github', level: 'ok' },
-        { name: 'jobTimeout', level: 'warning' },
+        { name: 'jobTimeout', level: 'ok', message: 'every job gets at least 6h' },
       ],
     ])
   }
@@ -291,7 +291,7 @@ it('serves one set while the credential of another is refused', { timeout: 90_00
   controllers.push(controller)
   const job = github.queue()
   await until(() => job.result, 'the job has ended')
-  for (const line of [/"revoked".*the set is not served: .*401: Bad credentials/, /jobTimeout is not set/])
+  for (const line of [/"revoked".*the set is not served: .*401: Bad credentials/, /jobs are stopped after about 1h ?45m/])
     expect(controller.log()).toMatch(line)
 })
 

@@ -8,11 +8,27 @@ export const ttlSecondsOf = (set: RunnerSet): number => set.jobTimeoutSeconds + 
 
 const text = (seconds: number): string => formatDuration(seconds * 1000)
 
-/** @param offer what the token can see of the set's project. @returns the backend of its leases, or the problem with a next step */
+/** Less than this must be asked for. */
+const leastDefaultSeconds = 3600
+
+/** The default `jobTimeout` shrinks to what the longest allowed TTL leaves. */
+const fitJobTimeout = (set: RunnerSet, longestTtlSeconds: number): RunnerSet => {
+  const excess = ttlSecondsOf(set) - longestTtlSeconds
+  if (set.hasJobTimeout || excess <= 0) return set
+  return { ...set, jobTimeoutSeconds: Math.max(leastDefaultSeconds, set.jobTimeoutSeconds - excess) }
+}
+
+export interface PlacedSet {
+  /** With the `jobTimeout` that applies. */
+  set: RunnerSet
+  backend: BackendView
+}
+
+/** @param offer what the token can see of the set's project. @returns where its leases go, or the problem with a next step */
 export const placeRunners = (
   set: RunnerSet,
   offer: { project: ProjectView | undefined; backends: readonly BackendView[]; fleets: readonly FleetView[] },
-): { backend: BackendView } | { problem: string } => {
+): PlacedSet | { problem: string } => {
   const { project } = offer
   if (!project || project.deletedAt !== null)
     return { problem: `project "${set.project}" does not exist, or this token cannot see it. Name the set PROJECT/${set.name}` }
@@ -37,10 +53,11 @@ export const placeRunners = (
     [project.maxTtlSeconds, `the maxTtl of project "${set.project}"`],
     [fleet?.ttlSeconds ?? null, `the TTL of fleet "${set.fleet}"`],
   ] as const
+  const fitted = fitJobTimeout(set, Math.min(...limits.map(([limit]) => limit ?? Infinity)))
   for (const [limit, what] of limits)
-    if (limit !== null && ttlSecondsOf(set) > limit)
+    if (limit !== null && ttlSecondsOf(fitted) > limit)
       return {
-        problem: `jobTimeout ${text(set.jobTimeoutSeconds)} and ${text(ttlSecondsOf(set) - set.jobTimeoutSeconds)} for the ${set.min > 0 ? 'start and the wait for a job' : 'start'} exceed ${what}, ${text(limit)}. Shorten jobTimeout or raise that limit`,
+        problem: `jobTimeout ${text(fitted.jobTimeoutSeconds)} and ${text(ttlSecondsOf(set) - set.jobTimeoutSeconds)} for the ${set.min > 0 ? 'start and the wait for a job' : 'start'} exceed ${what}, ${text(limit)}. Shorten jobTimeout or raise that limit`,
       }
-  return { backend }
+  return { set: fitted, backend }
 }

@@ -36,7 +36,7 @@ export interface RunnerSet {
   min: number
   max: number
   jobTimeoutSeconds: number
-  /** False: `jobTimeoutSeconds` is the default. */
+  /** False: `jobTimeoutSeconds` is the default, which is GitHub's own limit. */
   hasJobTimeout: boolean
   allowPublic: boolean
   allowProcess: boolean
@@ -100,7 +100,7 @@ export const parseRunners = (json: string | null): RunnerSet[] => {
       allowProcess: false,
       ...rest,
       github: githubScope(String(github)),
-      jobTimeoutSeconds: secondsOf(jobTimeout ?? '1h'),
+      jobTimeoutSeconds: secondsOf(jobTimeout ?? '6h'),
       hasJobTimeout: jobTimeout !== undefined,
       machine: normaliseMachine({ type, image, region, diskGB, spot } as MachineSpec),
     } as RunnerSet

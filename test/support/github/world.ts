@@ -14,7 +14,9 @@ const forever = new Promise(() => {})
 export const runnerWorld = (settings = {}) => {
   const github = fakeGitHub()
   const setOf = (more) =>
-    parseRunners(JSON.stringify({ leasehold: { github: `${github.origin}/acme`, tokenEnv: 'TOKEN', ...settings, ...more } }))[0]
+    parseRunners(
+      JSON.stringify({ leasehold: { github: `${github.origin}/acme`, tokenEnv: 'TOKEN', jobTimeout: '1h', ...settings, ...more } }),
+    )[0]
   const ttlMs = ttlSecondsOf(setOf()) * 1000
   const metrics = createRunnerMetrics()
   const world = {
