@@ -119,8 +119,8 @@ const reportUnfinished = (cli: Cli, { collector }: LeaseHandle, { code, lease }:
   const next = `${remainingText(lease)} ${needsReview ? personText(lease) + (needsCleanup ? '. Its claim is kept' : '') : retry}`
   const warning = backstopWarning(lease)
   if (warning !== null) cli.warn(warning)
-  if (needsCleanup && needsPerson && !lease.keep && lease.retainedAt === null)
-    cli.warn(`the box's guard, if it has one, still ends it after ${lease.expiresAt}, whatever blocks the deletion`)
+  if (needsCleanup && needsPerson && !lease.keep && !lease.held && lease.retainedAt === null)
+    cli.warn(`the box's guard, if it has one, can still end it after ${lease.expiresAt}. To keep it, add a hold`)
   if (hasFailed)
     throw new CliError(`failed to delete the box of ${lease.id}: ${error ?? 'no reason given'}.${next}`, exitCodes.removalFailed)
   if (code === 'blocked') throw new CliError(blockedText(lease, needsCleanup), exitCodes.removalFailed)

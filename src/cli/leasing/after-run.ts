@@ -193,9 +193,9 @@ const leaveStopped = async ({ cli, handle }: Run, { syncedBack }: RunResult): Pr
   cli.say(`lease ${lease.id} has expired, and its box stays until ${until}${advice}`)
 }
 
-/** For a direct cloud machine. Never throws. */
+/** For a direct cloud machine. */
 const reportResultsDeadline = async ({ cli, handle: { holder, lease } }: Run): Promise<void> => {
-  const machines = await holder.direct?.machines().catch(() => [])
+  const machines = await holder.direct?.machines()
   const until = machines?.find(({ leaseID }) => leaseID === lease.id)?.resultsUntil
   if (until) cli.say(`fetch the results of ${lease.id} before ${until}; after that, its machine can be deleted with them`)
 }
@@ -205,8 +205,8 @@ const reportUnsaved = async (context: Run): Promise<void> => {
   const { cli, handle } = context
   const { holder, lease } = handle
   if (!handle.endsByItself() || lease.state !== 'active') return
-  if (holder.direct && !keepsFiles(lease)) return reportResultsDeadline(context)
   try {
+    if (holder.direct && !keepsFiles(lease)) return await reportResultsDeadline(context)
     const read = holder.claims.read(lease.id)
     const waits =
       read.kind === 'claim' ? waitsOf(notesOf(read.claim), { expiredAt: Date.parse(lease.expiresAt), reuse: lease.reuse }) : undefined

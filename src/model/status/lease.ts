@@ -68,5 +68,5 @@ const endedStatus = (lease: LeaseView, state: string, blocks: readonly Block[]):
 export const leaseStatus = (lease: LeaseView, blocks: readonly Block[], now: number): ShownStatus =>
   lease.state === 'active' || lease.state === 'provisioning' ? liveStatus(lease, blocks, now) : endedStatus(lease, lease.state, blocks)
 
-/** Answers to changes have no status, and neither have those of older coordinators. */
+/** Answers to changes have no status. */
 export const statusOf = (lease: LeaseView, now: number): ShownStatus => lease.status ?? leaseStatus(lease, lease.held ? ['held'] : [], now)
