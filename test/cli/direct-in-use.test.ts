@@ -51,6 +51,18 @@ describe('a direct box with a command in it', slow, () => {
     expect(world.claims.ids()).toEqual([])
   })
 
+  it('loses the extra hours of a command when that ends after the TTL under a hold', async () => {
+    const world = directWorld()
+    const lease = await world.json<LeaseView>('warmup --slug dev')
+    const end = await start(world, '--id')
+    await world.run(`hold add ${lease.id} --reason wanted`)
+    world.pass(2 * 3_600_000)
+    await end()
+    await world.run(`hold remove ${lease.id}`)
+    // It would be `in_use` for 12 hours otherwise.
+    expect(await reasons(world)).toEqual(['waiting'])
+  })
+
   it('is not protected by the file of a run that died', async () => {
     const world = directWorld()
     const locks = join(world.data, 'claim-locks')

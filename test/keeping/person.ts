@@ -102,7 +102,8 @@ export const playWorld = async (seed, mutant = {}) => {
   const inLeasehold = {
     async hold(group) {
       const targetID = `simulated/sim-a/${of(group.ids.filter(isAlive))}`
-      const { id } = await admin.addHold(context, root, { targetType: 'resource', targetID, reason: 'wanted' })
+      // With the same reason, a second hold on a target would be the first one.
+      const { id } = await admin.addHold(context, root, { targetType: 'resource', targetID, reason: `wanted in minute ${minute}` })
       put('hold', group, group.ids, () => admin.removeHold(context, root, id))
     },
     async freeze() {

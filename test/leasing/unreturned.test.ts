@@ -7,10 +7,11 @@ beforeEach(() => void vi.useFakeTimers({ now: 0 }))
 afterEach(() => void vi.useRealTimers())
 
 it.each([
-  [true, [0, 1, 1, 2]],
-  [false, [0, 0, 0, 0]],
-])('warns once before each TTL of a box that ends by itself: %s', (ends, counts) => {
-  const [warn, lease] = [vi.fn<() => void>(), { id: 'lh_0123456789ab', ttlSeconds: 3600 }]
+  [true, false, [0, 1, 1, 2]],
+  [false, false, [0, 0, 0, 0]],
+  [true, true, [0, 0, 0, 0]],
+])('warns once before each TTL of a box that ends by itself (%s), unless it is held (%s)', (ends, held, counts) => {
+  const [warn, lease] = [vi.fn<() => void>(), { id: 'lh_0123456789ab', ttlSeconds: 3600, held }]
   warnBeforeTtl({ lease, holder: { reporter: { warn } }, endsAt: () => lease.ttlSeconds * 1000, endsByItself: () => ends })
   const after = (minutes) => {
     vi.advanceTimersByTime(minutes * minute)

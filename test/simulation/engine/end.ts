@@ -127,7 +127,9 @@ const wrongTimesIn = (database: World['database']): string =>
     // `held_since` is 0 where no fork was ever made.
     .filter(({ field }) => field !== 'held_since' && /(?:^|_)(?:at|since|until)$/.test(field))
     .map(({ name, field }) => {
-      const latest = /due|until|expires|retry|deadline|backstop|watch/.test(field) ? '?3' : '?2'
+      const usual = /due|until|expires|retry|deadline|backstop|watch/.test(field) ? '?3' : '?2'
+      // A hold without an end moves a backstop a year ahead.
+      const latest = field === 'backstop_at' ? `?3 + ${365 * 86_400_000}` : usual
       // A price that is due at once has the time 0, and so has a slug that was not ceded.
       const value = field === 'price_due_at' || field === 'slug_ceded_at' ? `nullif(${field}, 0)` : field
       return `select '${name}.${field}' as field, ${field} as at from ${name} where ${value} not between ?1 and ${latest}`
