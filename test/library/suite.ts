@@ -162,7 +162,7 @@ export const worksFromCode = (mode, prepare, { hasConnection = true, deleted = t
   }
 
   it('prints nothing, handles no signal, and lets its caller exit after a release', async () => {
-    const { ended } = startCaller(`const { stdout } = await box.spawn(['yes'])
+    const { ended } = startCaller(`const { stdout } = await box.spawn(['sh', '-c', 'yes | head -c 5000000; sleep 600'])
       await new Promise((resolve) => stdout.once('readable', resolve))
       await box.tunnel(8080)
       const handlers = process.eventNames().filter((name) => String(name).startsWith('SIG'))
