@@ -2,7 +2,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
 import { notesOf, withNotes } from '../../model/direct/auto-cleanup.ts'
-import { type Claim, isDirectClaim } from '../../model/direct/claim-file.ts'
+import type { Claim } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { decideFloor, type FloorNotes, floorOf, type FloorProblem } from '../../model/direct/floor.ts'
 import { decideDirect } from '../../model/direct/table.ts'
@@ -14,7 +14,7 @@ import type { HeldLeases } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { holdTargetOf } from '../keeping/deadline.ts'
 import { readBox, writeLabels } from './box.ts'
-import { findRecord, type LeaseRecord, loadRecord, removalOf, requireClaim } from './record.ts'
+import { findRecord, type LeaseRecord, loadRecord, machineClaims, removalOf, requireClaim } from './record.ts'
 import { type DirectRuntime, unlessLocked, withClaim } from './runtime.ts'
 
 const atOnce = 8
@@ -101,7 +101,6 @@ export const moveFloors = async (
       problems.push({ kind: 'unwritten', leaseID, why: errorText(error), at })
     }
   }
-  const machines = runtime.claims.list().claims.filter((claim) => isDirectClaim(claim) && !keepsFiles(claim))
-  await eachBounded(machines, atOnce, visit)
+  await eachBounded(machineClaims(runtime), atOnce, visit)
   return problems
 }

@@ -1,12 +1,11 @@
 /** The cloud machines and pods that an unattended cleanup may have work with, by this computer's records. No provider is called. */
 import { dueAt, notesOf, passAt } from '../../model/direct/auto-cleanup.ts'
-import { type Claim, isDirectClaim, isReady } from '../../model/direct/claim-file.ts'
+import { type Claim, isReady } from '../../model/direct/claim-file.ts'
 import { endlessMs, floorOf } from '../../model/direct/floor.ts'
 import type { PendingMachine } from '../../model/direct/watcher.ts'
-import { keepsFiles } from '../../model/lease/stopped.ts'
 import { isClaimedElsewhere } from './auto-cleanup.ts'
 import { dueFactsOf, recordedFacts } from './due.ts'
-import { deletionBlock, findRecord } from './record.ts'
+import { deletionBlock, findRecord, machineClaims } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
 
 const pendingOf = async (runtime: DirectRuntime, claim: Claim): Promise<PendingMachine[]> => {
@@ -36,6 +35,6 @@ const pendingOf = async (runtime: DirectRuntime, claim: Claim): Promise<PendingM
 }
 
 export const pendingMachines = async (runtime: DirectRuntime): Promise<PendingMachine[]> => {
-  const claims = runtime.claims.list().claims.filter((claim) => isDirectClaim(claim) && !keepsFiles(claim))
+  const claims = machineClaims(runtime)
   return (await Promise.all(claims.map((claim) => pendingOf(runtime, claim)))).flat()
 }

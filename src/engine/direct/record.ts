@@ -5,6 +5,7 @@ import { authorityOf, neverClaimedText, type Recorded } from '../../model/direct
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRef } from '../../model/ids.ts'
 import type { NameUse } from '../../model/lease/name.ts'
+import { keepsFiles } from '../../model/lease/stopped.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
@@ -190,3 +191,7 @@ export const deletionBlock = async (
   }
   return blockedBy({ ...target, resourceKeys: [...own, ...members] }, holds, frozenScopes)
 }
+
+/** The claims of cloud machines and pods. */
+export const machineClaims = ({ claims }: DirectRuntime): Claim[] =>
+  claims.list().claims.filter((claim) => isDirectClaim(claim) && !keepsFiles(claim))

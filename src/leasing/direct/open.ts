@@ -35,6 +35,7 @@ import { readRateSettings } from '../settings/rates.ts'
 import { packageVersion } from '../../lib/package.ts'
 import { parseSweeps } from '../../model/settings/declared-sweeps.ts'
 import { directMachines } from '../../engine/direct/machines.ts'
+import { machineClaims } from '../../engine/direct/record.ts'
 import { moveFloors } from '../../engine/direct/floor.ts'
 import { endlessHoldText, endlessMs, floorOf, unwrittenText } from '../../model/direct/floor.ts'
 import { isCi } from '../settings/load.ts'
@@ -112,11 +113,14 @@ export const openDirect = async (caller: Caller, settings: Settings, options: Op
     await Promise.allSettled(inFlight)
     await runtime.close()
   })
-  if (purpose === 'work' || purpose === 'cleanup')
-    for (const problem of await moveFloors(runtime, 'skip')) if (problem.kind === 'unwritten') caller.warn(unwrittenText(problem))
-  if (purpose === 'work' || purpose === 'dry-run')
-    for (const { message, remedy } of await watchers.failures(runtime)) caller.warn(`${message}; ${remedy}`)
-  if (purpose === 'work') await watchers.tend(runtime, 'start')
+  // Each of these steps reads every claim.
+  if (machineClaims(runtime).length > 0) {
+    if (purpose === 'work' || purpose === 'cleanup')
+      for (const problem of await moveFloors(runtime, 'skip')) if (problem.kind === 'unwritten') caller.warn(unwrittenText(problem))
+    if (purpose === 'work' || purpose === 'dry-run')
+      for (const { message, remedy } of await watchers.failures(runtime)) caller.warn(`${message}; ${remedy}`)
+    if (purpose === 'work') await watchers.tend(runtime, 'start')
+  }
   if (purpose !== 'dry-run') caller.atEnd.push(() => watchers.tend(runtime, purpose === 'unattended' ? 'leave' : 'start'))
   /** The leases that this caller has created or run a command in. */
   const used = new Set<string>()
