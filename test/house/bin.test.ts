@@ -50,7 +50,7 @@ const isAlive = (pid: number): boolean => {
   }
 }
 
-const memory = '--max-semi-space-size=16'
+const memory = '--max-semi-space-size=16 --min-semi-space-size=16'
 
 describe('bin/leasehold', { timeout: 60_000 }, () => {
   let here = ''
@@ -205,7 +205,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
 
   it.each([
     ['v20.0.0', 'private'],
-    ['v22.13.0', memory],
+    ['v22.13.0', memory.split(' ')[0]],
   ])('uses the private Node only if the one in PATH (%s) is too old', async (version, first) => {
     installed()
     write(path('runtime', 'bin', 'node'), '#!/bin/sh\necho private "$PATH"\n')
