@@ -39,7 +39,7 @@ const boxes = async (stage: Stage): Promise<void> => {
   await stage.run('run', '--id', 'first', '--', 'sh', '-c', 'setsid sleep 300 >/dev/null 2>&1 & echo "it left a detached process behind"')
   gap()
   say(
-    'Releasing the first lease deletes its box, including the detached process. The box is marked "gone" only after its deletion is verified.',
+    'Releasing the first lease deletes its box, including the detached process. The box is shown as deleted only after that is verified.',
   )
   await stage.run('stop', 'first')
   gap()

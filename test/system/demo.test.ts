@@ -67,7 +67,7 @@ describe('the demo', () => {
     expect(out, 'no colours without a terminal').not.toMatch(/\u001b/)
     const story = [
       /^ {2}Lease lh_\w{12} \(first\) released.*verified/m,
-      /^ {2}lh_\w{12} +second +expired +gone /m,
+      /^ {2}lh_\w{12} +second +expired, deleted /m,
       /^\$ kill -9 \d+$/m,
       /retrying with the same idempotency key/,
       // Wherever the kill hit, the requested lease exists in the end.
