@@ -58,6 +58,7 @@ describe('a direct box with a command in it', slow, () => {
     await world.run(`hold add ${lease.id} --reason wanted`)
     world.pass(2 * 3_600_000)
     await end()
+    expect(await reasons(world)).toEqual(['held'])
     await world.run(`hold remove ${lease.id}`)
     // It would be `in_use` for 12 hours otherwise.
     expect(await reasons(world)).toEqual(['waiting'])

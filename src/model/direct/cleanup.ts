@@ -244,7 +244,9 @@ export const changesSomething = ({ action }: CleanupVerdict): boolean => action 
 /** Call this while the claim is locked. */
 export const decideCleanup = (facts: CleanupFacts): CleanupVerdict => {
   const verdict = unblockedVerdict(facts)
-  return changesSomething(verdict) && facts.blockedBy !== null ? verdictOf('held', facts.blockedBy) : verdict
+  // Neither the end of a wait nor `stop` deletes a blocked box.
+  const isExpired = changesSomething(verdict) || verdict.reason === 'waiting' || verdict.reason === 'unsaved'
+  return isExpired && facts.blockedBy !== null ? verdictOf('held', facts.blockedBy) : verdict
 }
 
 export interface CleanupRow extends CleanupVerdict {
