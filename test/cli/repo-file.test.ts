@@ -156,6 +156,7 @@ it.each([
   const { status, err } = await run(line)
   if (reason === null) return expect([status, started.length]).toEqual([0, 1])
   expect([status, err, created()]).toEqual([2, expect.stringContaining(reason), []])
+  expect(err.includes('instead of --job')).toBe(line.includes('--job'))
   expect((await run(line.replace('run', 'run --trust'))).status).toBe(0)
   expect((await run(line)).status).toBe(2)
 })

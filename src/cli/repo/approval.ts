@@ -45,7 +45,8 @@ export const approverOf = (cli: Cli, flags: Flags, file: string, applied: Applie
     const { actions, entries } = toApprove(applied, place, provider)
     if (actions.length === 0 || isApproved(cli.io, { file, entries })) return
     const request = `${file} ${actions.join(', and ')}`
-    await askApproval(cli, { file, entries }, { request, trustFlag: '--trust', ignoreFlag: '--no-defaults' })
+    const ignoreFlag = flags['job'] === undefined ? '--no-defaults' : 'a command with --no-defaults instead of --job'
+    await askApproval(cli, { file, entries }, { request, trustFlag: '--trust', ignoreFlag })
     if (applied.install && place !== 'box') recordApproval(cli.io, installApproval(file, applied.install))
   }
 }
