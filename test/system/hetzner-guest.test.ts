@@ -32,7 +32,7 @@ guestSuite('hetzner with a guest', () => {
 
   it.each(['brokered', 'direct'])('runs a command on the synced work tree, %s, and deletes the server', slow, async (mode) => {
     await setUp(mode)
-    const token = await runSynced(box, root, 'hetzner', { user: 'ubuntu', warning: mode === 'direct' ? 'cannot delete itself' : '' })
+    const token = await runSynced(box, root, 'hetzner', { user: 'ubuntu' })
     expect(token === '').toBe(mode === 'direct')
     expect(readFileSync(machine.guest().inGuest('etc/ssh/sshd_config.d/00-leasehold.conf'), 'utf8')).toContain('PasswordAuthentication no')
     await deletionIsVerified(box, root)

@@ -128,7 +128,7 @@ withAws('a restore on PostgreSQL', () => {
     const backstopSeconds = ({ cloudID }) =>
       Object.entries(proxy.instances.get(cloudID).tags).flatMap(([key, value]) => (key.includes('backstop') ? Number.parseInt(value) : []))
     expect(await site.run(printed('leasehold hold add ID --reason TEXT').replace('ID', wanted.cloudID))).not.toContain('destroyed')
-    expect(Math.max(...backstopSeconds(wanted))).toBe(86_400)
+    expect(Math.max(...backstopSeconds(wanted))).toBe(365 * 86_400)
     expect(Math.max(...backstopSeconds(unwanted))).toBeLessThan(4000)
 
     const discard = printed('leasehold discard ID... --reason TEXT')

@@ -109,7 +109,8 @@ it('runs a job without any credential, across a kill of the controller, and dele
   const name = '=1+1 $(touch pwned) "x"\n'
   const job = github.queue({ name, run: `env; until [ -e ${root}/go ]; do sleep 0.1; done` })
   const lease = await until(async () => (await leases()).find(({ labels }) => labels.job), 'the lease names its job')
-  expect(lease).toMatchObject({ id: job.runner.name, ttlSeconds: 4500, idleTimeoutSeconds: 4500 })
+  // The project's maxTtl.
+  expect(lease).toMatchObject({ id: job.runner.name, ttlSeconds: 7200, idleTimeoutSeconds: 7200 })
   expect(lease.labels).toMatchObject({ runner_set: 'leasehold', repository: 'acme/web', job: name.trim() })
   const [secret] = github.secrets
   const holders = spawnSync('sh', ['-c', 'grep -rlsFf /dev/stdin "$1" /proc/[0-9]*/cmdline', 'sh', root], { input: `${secret}\n` })

@@ -58,7 +58,7 @@ for (const engine of ['installed', '26'] as const)
       { timeout: 600_000 },
       async (action) => {
         const limits = { ...noPruning.limits, perSweep: 100, perDay: 100, sharePercent: 100 }
-        const pruning = { ...noPruning, graceMs: 180_000, limits }
+        const pruning = { ...noPruning, graceMs: 180_000, volumeGraceMs: 0, limits }
         const w = await realWorld(swarm, image, action, { pruning, reach: { image: null, engines: new Map() } })
         const services = async () =>
           (await swarm.get('/services')) as { ID: string; Spec: { Name: string }; UpdateStatus?: { State: string } }[]

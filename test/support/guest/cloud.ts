@@ -38,13 +38,12 @@ const firstCommands = (provider) =>
   })
 
 /** Runs the guide's first command and a script of the synced work tree as `user` in `folder`. @returns the lease token that the script saw; empty in direct mode */
-export const runSynced = async (box, root, provider, { user, folder = `/home/${user}/work`, warning = '' }) => {
+export const runSynced = async (box, root, provider, { user, folder = `/home/${user}/work` }) => {
   const first = ['aws', 'azure', 'gcp'].includes(provider) ? `{ ${firstCommands(provider).join(' && ')}; } > /dev/null || exit 1\n` : ''
   box.write({ 'test.sh': `${first}echo "$(id -un) in $PWD: $GREETING"; echo "$LEASEHOLD_LEASE_TOKEN" > token; exit 255\n` })
   const flags = ['--provider', provider, '--sync', '-e', 'GREETING=hello', '--download', 'token', '--download-to', root]
   const { status, out, err } = await box.cli(['run', ...flags, '--', 'sh', 'test.sh'])
-  const warned = warning === '' ? expect.not.stringContaining('warning') : expect.stringContaining(warning)
-  expect({ status, out, err }).toEqual({ status: 255, out: `${user} in ${folder}: hello\n`, err: warned })
+  expect({ status, out, err }).toEqual({ status: 255, out: `${user} in ${folder}: hello\n`, err: expect.not.stringContaining('warning') })
   return readFileSync(join(root, 'token'), 'utf8').trim()
 }
 
