@@ -46,12 +46,12 @@ withDocker('checkouts and a Docker box', () => {
     expect((await one.cli(['logs', 'shared'])).err).not.toContain('replaced')
     await reused(two, 'true')
     expect(JSON.parse((await one.cli(['logs', 'shared', '--json'])).out).filesReplaced).toBe(true)
-    await one.cli(['kill', 'shared'])
+    expect(await one.cli(['kill', 'shared', '--reclaim'])).toMatchObject({ status: 0 })
   })
 
   it.each([
     ['--sync-back', 'has no active lease'],
-    ['--sync-back --reuse .', 'results that were not saved'],
+    ['--sync-back --reuse .', 'edits that --sync-back did not bring home'],
   ])('keeps the lease of %s after an interrupt, and its advice brings the edits', async (flags, notStopped) => {
     one.write({ code: 'one\n' })
     const run = one.start([executable, ...words(flags, 'echo edited > code; echo started; sleep 600')])

@@ -38,8 +38,11 @@ export const deliversOutput = (get) => {
       expect([status, bytes.length, err]).toEqual([0, 20e6, `${hash('sha256', bytes)}  -\n`])
       expect(await box.cli(['cp', `${box.id}:big`, box.root])).toMatchObject({ status: 0 })
       expect(readFileSync(join(box.root, 'big')).equals(bytes)).toBe(true)
-      await box.sh('head -c 6000000 big; rm big', ['--detach'])
-      expect((await box.cli(['logs', box.id, '--follow'])).out === out.slice(0, 6e6)).toBe(true)
+      await box.sh('head -c 6000000 big; : > big', ['--detach'])
+      // The download collects the job, which would otherwise stop later syncs.
+      const logged = await box.cli(['logs', box.id, '--follow', '--download', 'big', '--download-to', join(box.root, 'job')])
+      expect(logged.out === out.slice(0, 6e6)).toBe(true)
+      await box.sh('rm big')
     },
   )
 }
