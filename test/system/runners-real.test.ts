@@ -71,7 +71,7 @@ realRunnerSuite("GitHub's runner", () => {
       const shim = `#!/bin/sh\nminutes=$(cat ${root}/minutes)\ntouch ${root}/read-$minutes\nexec ${date} -d "$minutes minutes" "$@"\n`
       writeFileSync(join(root, 'bin/date'), shim, { mode: 0o755 })
       advance(0)
-      start({ env: { PATH: `${root}/bin:${process.env.PATH}` } })
+      start({ jobTimeout: '1h', env: { PATH: `${root}/bin:${process.env.PATH}` } })
       const steps = [
         { run: `touch ${root}/long; sleep 600` },
         { run: `echo "cleaned $((1 + 1))"; touch ${root}/hung; exec sleep 600`, if: 'always()' },
