@@ -69,6 +69,7 @@ export const openChannel = async (
       }
     }
   }
+  let lastResize = Promise.resolve()
   const stdin = new Writable({ write: (data: Buffer, _encoding, done) => void stream.write(data, done) })
   // With a terminal, the Engine would close the output too.
   if (!options.tty) stdin.on('finish', () => void firstOutput.promise.then(() => stream.end()))
@@ -77,7 +78,10 @@ export const openChannel = async (
     ...outputs,
     closed: end(),
     keepsOutputOpen: true,
-    resize: (columns, rows) => void resize(columns, rows),
+    // In turn, so that the retry of an earlier size cannot replace a later one.
+    resize(columns, rows) {
+      lastResize = lastResize.then(() => resize(columns, rows))
+    },
     close: () => {
       closing.abort()
       stream.destroy()
