@@ -134,7 +134,7 @@ async function* onSlowDisk(versions: Version[], root: string): AsyncGenerator<Ro
       return count
     }
     const counts = { flushes: await countFlushes(versions[0]), earlierFlushes: await countFlushes(versions[1]) }
-    yield { ...row, bench: 'flushes', target: '0.85, with at most 17 flushes', figures: { ...counts, ...figures } }
+    yield { ...row, bench: 'flushes', target: '1.0, with at most 17 flushes', figures: { ...counts, ...figures } }
   } finally {
     hook.close()
   }
@@ -173,11 +173,12 @@ const overSsh = async (programs: string[], root: string): Promise<Row> => {
   }
 }
 
-/** @param commit the earlier version, unless the environment names another */
-const besideEarlier = (commit: string, measure: (programs: string[], root: string) => AsyncGenerator<Row>) =>
+const previousRelease = '05a51cc5'
+
+const besideEarlier = (measure: (programs: string[], root: string) => AsyncGenerator<Row>) =>
   async function* (database: BenchDatabase): AsyncGenerator<Row> {
     if (database.name !== 'sqlite') return
-    const earlier = process.env['LEASEHOLD_BENCH_AGAINST'] ?? commit
+    const earlier = process.env['LEASEHOLD_BENCH_AGAINST'] ?? previousRelease
     const programs = [installedProgram(), isAbsolute(earlier) ? earlier : installCommit(earlier)]
     const root = mkdtempSync(join(tmpdir(), 'lh-against-'))
     try {
@@ -187,9 +188,9 @@ const besideEarlier = (commit: string, measure: (programs: string[], root: strin
     }
   }
 
-export const against = besideEarlier('62bdab5b', async function* (programs, root) {
+export const against = besideEarlier(async function* (programs, root) {
   yield await overSsh(programs, root)
   yield* onDocker(programs, root, bySize)
 })
 
-export const flushes = besideEarlier('e83fad6c', (programs, root) => onDocker(programs, root, onSlowDisk))
+export const flushes = besideEarlier((programs, root) => onDocker(programs, root, onSlowDisk))
