@@ -38,9 +38,7 @@ const boxes = async (stage: Stage): Promise<void> => {
   const id = field(await stage.run('warmup', '--slug', 'second', '--idle', '5s'), 'id')
   await stage.run('run', '--id', 'first', '--', 'sh', '-c', 'setsid sleep 300 >/dev/null 2>&1 & echo "it left a detached process behind"')
   gap()
-  say(
-    'Releasing the first lease deletes its box, including the detached process. The box is shown as deleted only after that is verified.',
-  )
+  say('Releasing the first lease deletes its box, including the detached process. The box is shown as deleted only after that is verified.')
   await stage.run('stop', 'first')
   gap()
   say('The second lease gets no heartbeat. It expires after its 5 s idle timeout, and its box is deleted:')
