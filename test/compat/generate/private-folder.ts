@@ -19,7 +19,7 @@ export const leavePrivateFolder = async (program: string, data: string): Promise
     const image = 'example:1'
     await makeImage(join(data, 'image'), docker.host, ['readlink'], { name: image })
     await run('backend', 'add', 'boxes', '--provider', 'docker', '--default', '--host', docker.host, '--image', image)
-    await run('run', '--slug', 'job', '--sync', '--detach', '--', 'sh', '-c', 'echo row >> rows; sleep 600')
+    await run('run', '--slug', 'job', '--sync', '--detach', '--', 'sh', '-c', 'echo row > result; sleep 600')
     const running = run('run', '--id', 'job', '--sync-back', '--', 'sh', '-c', 'echo edited > code; echo begun; sleep 600')
     await once(running.child.stdout!, 'data')
     running.child.kill('SIGKILL')
