@@ -7,7 +7,6 @@ import { jsonOf, runCommand } from './cli.ts'
 import { setDirectClocks, startMs } from './clock.ts'
 import { losses } from './compare.ts'
 import { markInPlace, readJson, releases, restoreData } from './fixtures.ts'
-import { respell } from './spellings.ts'
 
 const claimFiles = (data: string): string[] =>
   readdirSync(join(data, 'claims'))
@@ -40,7 +39,7 @@ describe.each(releases)('the claim files of release %s', (release) => {
     await markInPlace(join(data, 'direct/leasehold.db'))
     const run = <T>(line: string) => jsonOf<T>(runCommand(current, `${line} --json`, { LEASEHOLD_DATA: data, LEASEHOLD_URL: 'none' }))
     for (const [line, output] of Object.entries(readJson<object>(release, 'direct/reads.json')))
-      expect(losses(output, await run(respell(line)), line)).toEqual([])
+      expect(losses(output, await run(line.replace(/^claims/, 'admin claims')), line)).toEqual([])
 
     await run('heartbeat active')
     await run('cleanup --provider simulated')

@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest'
 import { losses, outline, outlineOutput } from './compare.ts'
 import type { Coordinator } from './coordinator.ts'
 import { latestRelease, readJson, withUpgraded, type RecordedCommand } from './fixtures.ts'
-import { respell } from './spellings.ts'
 import { execute } from './sql.ts'
 
 const replayRequests = async ({ send }: Coordinator, { line, exchanges }: RecordedCommand): Promise<string[]> => {
@@ -15,7 +14,7 @@ const replayRequests = async ({ send }: Coordinator, { line, exchanges }: Record
 }
 
 const rerunCommand = async ({ cli }: Coordinator, { line, result }: RecordedCommand): Promise<string[]> => {
-  const { exit, stdout } = await cli(respell(line))
+  const { exit, stdout } = await cli(line)
   return losses(result, { exit, ...outlineOutput(stdout) }, `${line}: `)
 }
 

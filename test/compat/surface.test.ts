@@ -4,7 +4,6 @@ import { current } from './build.ts'
 import { losses } from './compare.ts'
 import { latestRelease, readJson, withUpgraded } from './fixtures.ts'
 import { breakingChanges, type Document, type Operation, type Schema } from './openapi.ts'
-import { removedFlags, respell } from './spellings.ts'
 import { commandsOf, describeCommand, namesIn, type CommandSurface } from './surface.ts'
 
 type Commands = Record<string, CommandSurface>
@@ -19,33 +18,23 @@ const brokenCommands = (before: Commands, after: Commands): string[] =>
     ]
   })
 
-const documentedCommands = (): Commands =>
-  Object.fromEntries(
-    Object.entries(readJson<Commands>(latestRelease, 'commands.json'))
-      .filter(([line]) => respell(line) === line)
-      .map(([line, { accepts, requires }]) => [line, { accepts: accepts.filter((one) => !removedFlags[line]?.includes(one)), requires }]),
-  )
-
 describe('the public surface of the latest release', () => {
   it('keeps its routes and JSON fields', async () => {
     await withUpgraded(latestRelease, {}, async ({ get }) => {
       const changes = breakingChanges(readJson(latestRelease, 'openapi.json'), await get('/openapi.json'))
-      // Released documents call this field required, but it was only ever sent for a person with single sign-on.
-      expect(changes.filter((change) => !change.endsWith('.planApproval.madeByName became optional'))).toEqual([])
+      expect(changes).toEqual([])
     })
   })
 
-  it('keeps its documented commands, flags and arguments', async () => {
-    const before = documentedCommands()
+  it('keeps its commands, flags and arguments', async () => {
+    const before = readJson<Commands>(latestRelease, 'commands.json')
     const after = await commandsOf(current, [...Object.keys(before), 'no-such-command'])
     expect(brokenCommands(before, after)).toEqual([])
     expect(after).not.toHaveProperty('no-such-command')
   })
 
   it('keeps its codes, settings, environment variables, exit statuses and exports', async () => {
-    const names = readJson<{ exports: string[] }>(latestRelease, 'names.json')
-    // Deep imports were never documented.
-    const before = { ...names, exports: names.exports.filter((entry) => entry !== './*') }
+    const before = readJson<object>(latestRelease, 'names.json')
     const after = await namesIn(current)
     expect(losses(before, after)).toEqual([])
     expect(losses(before, { ...after, events: ['added', ...after.events] })).toEqual([])
