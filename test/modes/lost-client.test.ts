@@ -77,9 +77,10 @@ withDocker('a command and its client', () => {
   )
 
   it.runIf(tier === 'release').each([
-    ['--sync-back', 0, 'edit\n'],
-    ['--sync-back --idle 5m', 125, 'sent\n'],
-  ])('resumes "%s" after a long pause with %i, and suggests no fetch from a deleted box', slow, async (flags, status, code) => {
+    ['--sync-back', [0], 'edit\n'],
+    // The box may still report that its deletion ended the command.
+    ['--sync-back --idle 5m', [125, 143], 'sent\n'],
+  ])('resumes "%s" after a long pause with %j, and suggests no fetch from a deleted box', slow, async (flags, statuses, code) => {
     const { start, pass, home } = await open('coordinator')
     const client = await start(flags, 'echo edit > code; echo; read -r _')
     const said = client.stderr.toArray()
@@ -87,7 +88,7 @@ withDocker('a command and its client', () => {
     await pass(40)
     client.stdin.end('\n')
     client.kill('SIGCONT')
-    expect([(await once(client, 'close'))[0], home('cat code')]).toEqual([status, code])
+    expect([(await once(client, 'close'))[0], home('cat code')]).toEqual([expect.toBeOneOf(statuses), code])
     expect((await said).join('')).not.toMatch(/leasehold (run|cp|ssh)/)
   })
 
