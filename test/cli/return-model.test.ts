@@ -103,7 +103,7 @@ const endJob = async (world) => {
 
 /** Checks why a sync failed, and follows its advice. */
 const recover = async (world, { message }) => {
-  if (message.includes('because the job sh')) {
+  if (/because the job sh|and then fetch its files/.test(message)) {
     await endJob(world)
     const { edits } = await world.fetch()
     for (const line of linesIn(world.folder)) world.arrived.add(line)
