@@ -157,6 +157,8 @@ describe.runIf(hasSshd)('on an SSH box', () => {
     const countOf = (file) => execFileSync('uniq', ['-c', file], { encoding: 'utf8' }).trimEnd()
     for (const machine of machines) for (const name of names) edit(machine, name)
     expect((await box.sh('true', ['--sync'])).status).toBe(0)
+    // Collects the earlier tests' job, which would stop a sync after a `cp`.
+    expect((await box.cli(['run', '--id', box.id, '--sync-back'])).status).toBe(0)
     const read = `for name in ${names.join(' ')}; do uniq -c crowd/$name; done`
     let successes = 0
     const work = async (client) => {
