@@ -191,7 +191,7 @@ const runningCounted = async ({ database, cloud, watch }: World): Promise<void> 
   // No sweep has seen a backstop that fired later.
   if (ours.some(({ endedBy, endsAt }) => endedBy === 'backstop' && endsAt > at - longestMarginMs)) return
   // A machine counts until its deletion is verified.
-  if (database.rows<Open>(openRows)[0]!.removals > 0) return
+  if (database.rows("select 1 from removals where state = 'verifying'").length > 0) return
   const machines = ours.filter((thing) => cloud.exists(thing))
   const { count, byKind } = (await readCosts(database, root)).running
   if (count === machines.length) return
