@@ -159,7 +159,7 @@ for (const engine of ['installed', '26'] as const)
         expect(await volumes()).toEqual(volumesOf(kept))
         for (const { name, version } of kept) {
           expect((await w.prune().service.explain(`${name}-old`))[0]?.why).toContain(`service ${name}_app`)
-          expect(await w.tasks(`${name}-old`)).toEqual(version === 'migrates' ? [] : ['running'])
+          expect(await w.tasks(`${name}-old`), name).toEqual(version === 'migrates' ? [] : ['running'])
         }
       },
     )
