@@ -105,6 +105,8 @@ const tierFiles = (root: string): { include: string[]; exclude: string[] } => {
 
 /** Their bursts would starve a neighbour, and their deadlines assume that none starves them. */
 const bursts = /test\/(system\/(busy-engine|direct-crowd|kubernetes)|cli\/boxes\/parallel|rehearsal\/\w+)\.test/
+/** In the release tier, this file needs more heap than a worker has left after other files. */
+const needsFreshHeap = /test\/modes\/repair\.test/
 /** A file that replaces timers or registers a provider, itself or through these helpers. */
 const changesGlobals = /useFakeTimers|stubGlobal|globalThis\.\w+ =|PROVIDER_PACKAGES|providerPackages|\bonSshd\b|\bplayWorld\b|universe\.ts/
 
@@ -117,6 +119,7 @@ export const filesByWorker = (root: string): Map<Worker, string[]> => {
   const files = globSync(include, { cwd: root }).filter((file) => !excluded.has(file))
   return Map.groupBy(new Set(files), (file) => {
     if (tier === 'release' && bursts.test(file)) return 'alone'
+    if (tier === 'release' && needsFreshHeap.test(file)) return 'isolated'
     return changesGlobals.test(readFileSync(`${root}/${file}`, 'utf8')) ? 'isolated' : 'shared'
   })
 }
