@@ -23,7 +23,8 @@ const id = 'lh_0123456789ab'
 export const open = async (cluster, mode, settings = {}, onEnd = onTestFinished) => {
   const w = await kubernetesWorld(cluster, settings, onEnd)
   const env = { KUBECONFIG: w.kubeconfig, KUBERNETES_SERVICE_HOST: '' }
-  const box = boxAt(w.root, id, { ...env, LEASEHOLD_DATA: w.root })
+  // A watcher would delete an expired pod before its guard stops it.
+  const box = boxAt(w.root, id, { ...env, LEASEHOLD_DATA: w.root, LEASEHOLD_AUTO_CLEANUP: 'off' })
   const ok = async (...words) => {
     const { status, out, err } = await box.cli(words)
     expect({ status, out, err }).toMatchObject({ status: 0 })
