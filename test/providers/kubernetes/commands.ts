@@ -23,8 +23,7 @@ const id = 'lh_0123456789ab'
 export const open = async (cluster, mode, settings = {}, onEnd = onTestFinished) => {
   const w = await kubernetesWorld(cluster, settings, onEnd)
   const env = { KUBECONFIG: w.kubeconfig, KUBERNETES_SERVICE_HOST: '' }
-  // A watcher would delete an expired pod before its guard stops it.
-  const box = boxAt(w.root, id, { ...env, LEASEHOLD_DATA: w.root, LEASEHOLD_AUTO_CLEANUP: 'off' })
+  const box = boxAt(w.root, id, { ...env, LEASEHOLD_DATA: w.root })
   const ok = async (...words) => {
     const { status, out, err } = await box.cli(words)
     expect({ status, out, err }).toMatchObject({ status: 0 })
@@ -122,7 +121,9 @@ export const runsCommands = (cluster) => {
 
   it('runs a synced command in direct mode, and lets the guard stop an idle pod, which cleanup deletes', async () => {
     const w = await open(cluster(), 'direct', { full: true, pollSeconds: 1 })
-    await w.ok('warmup', '--id', id, '--provider', 'kubernetes')
+    // A watcher would delete the pod before its guard stops it.
+    const unwatched = { env: { LEASEHOLD_AUTO_CLEANUP: 'off' } }
+    expect(await w.box.cli(['warmup', '--id', id, '--provider', 'kubernetes'], unwatched)).toMatchObject({ status: 0 })
     const [pod] = (await w.objects()).map((name) => name.slice('pod/'.length))
     expect(await w.ok('cleanup', '--provider', 'kubernetes', '--dry-run')).toContain('not_expired')
     await w.ok('heartbeat', id, '--idle', '1s')
