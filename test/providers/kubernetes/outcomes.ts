@@ -148,7 +148,8 @@ export const hasOutcomes = (cluster) => {
     const resource = await w.make()
     const { nativeId } = resource
     w.proxy.inject(async ({ line }) => void (line.startsWith('PATCH') && (await w.destroy(nativeId), await w.launch({}, nativeId))))
-    await expect(w.provider.rearm(resource, 1, w.config, rearming())).rejects.toThrow(/uid/i)
+    // The API server may not see the new pod yet.
+    await expect(w.provider.rearm(resource, 1, w.config, rearming())).rejects.toThrow(/^patch pods failed: .*(uid|not found)/i)
     expect((await w.pod(nativeId)).metadata.labels).toBeUndefined()
   })
 
