@@ -82,9 +82,22 @@ export const recordVersion = (file: string): string => {
   return `${ino} ${size} ${ctimeNs}`
 }
 
-const rowsOf = (sent: SyncRecord['sent']): Row[] => {
+const describes = (row: Row, one: Sent): boolean =>
+  row[1] === one.version &&
+  row[2] === one.hash &&
+  row[3] === one.signature &&
+  row[4] === one.modifiedMs &&
+  row[5] === one.installed &&
+  row[6] === one.changedAt
+
+/** @param before its unchanged rows are reused, because a watched run would fill its heap with a copy for each edit */
+const rowsOf = (sent: SyncRecord['sent'], before: readonly Row[] = []): Row[] => {
   const rows: Row[] = []
-  sent.forEach((one, path) => rows.push([path, one.version, one.hash, one.signature, one.modifiedMs, one.installed, one.changedAt]))
+  sent.forEach((one, path) => {
+    const old = before[rows.length]
+    if (old?.[0] === path && describes(old, one)) rows.push(old)
+    else rows.push([path, one.version, one.hash, one.signature, one.modifiedMs, one.installed, one.changedAt])
+  })
   return rows
 }
 
@@ -151,7 +164,7 @@ const changesOf = (before: readonly Row[], after: readonly Row[]): Pick<Stored, 
     const row = after[next]
     if (row?.[0] === old[0]) {
       next += 1
-      if (row.some((value, at) => value !== old[at])) rows.push(row)
+      if (row !== old && row.some((value, at) => value !== old[at])) rows.push(row)
     } else removed.push(old[0])
   }
   return { removed, rows: rows.concat(after.slice(next)) }
@@ -159,8 +172,8 @@ const changesOf = (before: readonly Row[], after: readonly Row[]): Pick<Stored, 
 
 /** Call it under the record's lock. */
 export const writeRecord = (file: string, { sent, ...rest }: SyncRecord): void => {
-  const rows = rowsOf(sent)
   const snapshot = snapshots.get(sent)
+  const rows = rowsOf(sent, snapshot?.rows)
   snapshots.delete(sent)
   if (snapshot && existsSync(file) && snapshot.version === recordVersion(file)) {
     const line = `\n${JSON.stringify({ ...rest, ...changesOf(snapshot.rows, rows) })}`
