@@ -24,8 +24,8 @@ export const sweepOver = async (database: Omit<BenchDatabase, 'drop'>, count: nu
   await seedScope(store, { scope: testScope, createdAgoMs: 7_200_000, endsInMs: 3_600_000 }, already, count)
   await store.write((tx) => enrol(tx, 'default', 'local', tx.now))
   await store.close()
-  // The flags with which bin/leasehold starts every command.
-  const flags = ['--max-semi-space-size=16', '--min-semi-space-size=16', new URL('./sweep-run.ts', import.meta.url).pathname]
+  // The flag with which bin/leasehold starts every command.
+  const flags = ['--max-semi-space-size=16', new URL('./sweep-run.ts', import.meta.url).pathname]
   const { stdout } = await run(process.execPath, [...flags, database.target], { maxBuffer: 1e7 })
   const figures = JSON.parse(stdout) as Record<string, number>
   return {

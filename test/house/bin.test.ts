@@ -50,7 +50,7 @@ const isAlive = (pid: number): boolean => {
   }
 }
 
-const memory = '--max-semi-space-size=16 --min-semi-space-size=16'
+const memory = '--max-semi-space-size=16'
 
 describe('bin/leasehold', { timeout: 60_000 }, () => {
   let here = ''
@@ -172,6 +172,17 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
   })
 
   it.each([
+    ['run --sync -- make', true],
+    ['run --watch -- make', false],
+    ['serve', false],
+  ])('starts "%s" with the whole young generation: %s', async (line, isWhole) => {
+    installed()
+    fakeNode('v24.1.0')
+    const { stdout } = await run(path('bin', 'leasehold'), line.split(' '))
+    expect(stdout.includes('--min-semi-space-size=16 ')).toBe(isWhole)
+  })
+
+  it.each([
     ['v22.13.0', '--disable-warning=ExperimentalWarning'],
     ['v23.0.0', '--disable-warning=ExperimentalWarning'],
     ['v26.0.0', ''],
@@ -205,7 +216,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
 
   it.each([
     ['v20.0.0', 'private'],
-    ['v22.13.0', memory.split(' ')[0]],
+    ['v22.13.0', memory],
   ])('uses the private Node only if the one in PATH (%s) is too old', async (version, first) => {
     installed()
     write(path('runtime', 'bin', 'node'), '#!/bin/sh\necho private "$PATH"\n')
