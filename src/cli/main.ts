@@ -15,7 +15,10 @@ import { packageVersion } from '../lib/package.ts'
 
 const pathOf = (command: Command): string => (command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name())
 
+const widestHelp = 110
+
 const build = (cli: Cli): Command => {
+  const helpWidth = Math.min(cli.io.columns ?? widestHelp, widestHelp)
   const program = new Command('leasehold')
     .description('Leases machines and containers, deletes expired and orphaned ones, and prunes Docker Swarm stacks.')
     .usage('[options] <command>')
@@ -28,7 +31,7 @@ const build = (cli: Cli): Command => {
       outputError: (text, write) => write(text.replace(/^error: /, 'leasehold: ')),
     })
     // Aliases are left out of help.
-    .configureHelp({ helpWidth: 110, subcommandTerm: (one) => one.name(), commandUsage: (one) => `${pathOf(one)} ${one.usage()}` })
+    .configureHelp({ helpWidth, subcommandTerm: (one) => one.name(), commandUsage: (one) => `${pathOf(one)} ${one.usage()}` })
     .version(packageVersion(), '-V, --version', 'print the version')
     .helpCommand(false)
     .hook('preAction', () => {

@@ -119,8 +119,8 @@ describe('the command line', () => {
   )
 
   it.each([
-    ['lease release brave-otter', "unknown command 'lease'"],
-    ['token list', "unknown command 'token'"],
+    ['lease release brave-otter', 'unless you add --retain'],
+    ['token list', 'leasehold admin --help'],
     ['prune apply edge', "unknown command 'prune'"],
     ['sweeps', "unknown command 'sweeps'"],
     ['unfreeze', 'leasehold freeze --lift'],
@@ -215,12 +215,15 @@ describe('the command line', () => {
 })
 
 describe('-h', () => {
+  const terminal = { columns: 80 }
   it.each(commands.map((words) => [words.join(' '), words] as const))('of %s shows at most 22 options', async (_name, words) => {
-    const [short, full] = [await box.run([...words, '-h']), await box.run([...words, '--help'])]
+    const [short, full] = [await box.run([...words, '-h'], terminal), await box.run([...words, '--help'], terminal)]
     const countIn = ({ out }) => out.match(/^ {2}-/gm).length
     expect(countIn(short)).toBeLessThanOrEqual(22)
     if (countIn(full) <= 22) return expect(short).toEqual(full)
-    expect(short.out.trimEnd().split('\n').length).toBeLessThanOrEqual(24)
+    const rows = short.out.trimEnd().split('\n')
+    expect(rows.length).toBeLessThanOrEqual(24)
+    expect(rows.filter(({ length }) => length > terminal.columns)).toEqual([])
     return expect(short.out).toContain(`leasehold ${words.join(' ')} --help`)
   })
 })

@@ -10,6 +10,8 @@ const commands: readonly (readonly [typed: string[], advice: string])[] = [
   [['port-forward', 'port', 'ports'], 'to forward a port, use "leasehold tunnel"'],
   [['copy', 'scp'], 'to copy files, use "leasehold cp"'],
   [['unfreeze'], 'to resume deletions, use "leasehold freeze --lift"'],
+  [['lease'], 'use "leasehold warmup", "leasehold list" or "leasehold stop LEASE", which deletes the box unless you add --retain'],
+  [['token', 'project', 'audit', 'config', 'removals'], 'see "leasehold admin --help"'],
   [['auth', 'context'], 'use "leasehold login URL" or "leasehold whoami"'],
   [['apply', 'deploy', 'stack', 'diff', 'prune'], 'for Swarm applications, see "leasehold swarm --help"'],
 ]

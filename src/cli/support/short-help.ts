@@ -12,12 +12,31 @@ const ordinaryOptions: Readonly<Record<string, readonly string[]>> = {
   'leasehold admin config': ['json', 'data', 'config'],
 }
 
+/** These replace the longest descriptions, so that the help fits a terminal of 80 columns and 24 lines. */
+const summaries: Readonly<Record<string, string>> = {
+  job: 'run this job of .leasehold.yml',
+  detach: 'start the command, print the lease and return',
+  id: 'run in an existing lease, and keep it afterwards',
+  env: 'set a variable for the command; repeatable',
+  sync: 'copy the git work tree into the box first',
+  'sync-back': "like --sync, and apply the command's edits here",
+  watch: 'like --sync, and keep sending your edits',
+  download: 'copy these files out of the box afterwards',
+  reuse: 'use or create your box of this name, or with "." this work tree\'s',
+  'appset-repo': 'read the app set from this git repository',
+  'appset-revision': 'branch, tag or full commit ID',
+  prune: 'prune applications that left the set or moved',
+}
+
 /** @param path the command as it is typed */
 export const shortenHelp = (command: Command, path: string): void => {
   const names = ordinaryOptions[path]
   if (names === undefined) return
   const options = command.options.filter((option) => !option.negate && names.includes(option.name()))
-  for (const option of options) option.helpGroup('Options:')
+  for (const option of options) {
+    option.helpGroup('Options:')
+    option.description = summaries[option.name()] ?? option.description
+  }
   command.configureHelp({ ...command.configureHelp(), visibleOptions: () => options, visibleArguments: () => [] })
   // Commander prints the examples and exit codes from this event.
   if (command instanceof EventEmitter) command.removeAllListeners('afterHelp')
