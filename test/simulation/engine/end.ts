@@ -117,6 +117,9 @@ const isAccountedFor = ({ database, cloud, now }: World, queue: Awaited<ReturnTy
   return inUse.length + holds.length + orphanHolds.length > 0 || isKeptByPerson || isQueued
 }
 
+/** A freeze, or a hold without an end, moves a backstop a year ahead. */
+const hadEndlessHold = "exists (select 1 from holds where until_at is null) or exists (select 1 from events where code = 'freeze.added')"
+
 /** Finds times before ?1 or after ?2 in all time columns. A deadline may be in the future, up to ?3. */
 const wrongTimesIn = (database: World['database']): string =>
   database
@@ -128,8 +131,7 @@ const wrongTimesIn = (database: World['database']): string =>
     .filter(({ field }) => field !== 'held_since' && /(?:^|_)(?:at|since|until)$/.test(field))
     .map(({ name, field }) => {
       const usual = /due|until|expires|retry|deadline|backstop|watch/.test(field) ? '?3' : '?2'
-      // A hold without an end moves a backstop a year ahead.
-      const latest = field === 'backstop_at' ? `?3 + ${365 * 86_400_000}` : usual
+      const latest = field === 'backstop_at' ? `?3 + ${365 * 86_400_000} * (${hadEndlessHold})` : usual
       // A price that is due at once has the time 0, and so has a slug that was not ceded.
       const value = field === 'price_due_at' || field === 'slug_ceded_at' ? `nullif(${field}, 0)` : field
       return `select '${name}.${field}' as field, ${field} as at from ${name} where ${value} not between ?1 and ${latest}`
@@ -191,10 +193,10 @@ const runningCounted = async ({ database, cloud, watch }: World): Promise<void> 
   // No sweep has seen a backstop that fired later.
   if (ours.some(({ endedBy, endsAt }) => endedBy === 'backstop' && endsAt > at - longestMarginMs)) return
   // A machine counts until its deletion is verified.
-  if (database.rows("select 1 from removals where state = 'verifying'").length > 0) return
+  const verifying = database.rows("select 1 from removals where state = 'verifying'").length
   const machines = ours.filter((thing) => cloud.exists(thing))
   const { count, byKind } = (await readCosts(database, root)).running
-  if (count === machines.length) return
+  if (count >= machines.length && count <= machines.length + verifying) return
   const [kinds, ids] = [byKind.map((one) => `${one.count} ${one.kind}`), machines.map(({ resource }) => resource.nativeId)]
   watch.violations.push({ invariant: 'cost', what: `the total counts [${kinds.join(', ')}], but [${ids.join(', ')}] exist` })
 }
