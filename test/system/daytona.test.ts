@@ -53,6 +53,15 @@ withGateway('daytona', () => {
     expect(daytona.sandboxes.size).toBe(0)
   })
 
+  it("fails a lease that the organization's maximum lifespan would cut short, and grants one that fits", async () => {
+    await setUp('brokered')
+    daytona.longestMinutes = 60
+    const refused = await box.cli(['warmup', '--provider', 'daytona'])
+    expect([refused.status, refused.err]).toEqual([1, expect.stringContaining('Use --ttl 60m or less')])
+    await until(() => daytona.sandboxes.size === 0, 'the sandbox is deleted')
+    await ok('warmup', '--provider', 'daytona', '--ttl', '60m')
+  })
+
   it('carries input, both outputs, signals and a terminal, and keeps the token out of the process list', async () => {
     await setUp('brokered')
     await warmUp()

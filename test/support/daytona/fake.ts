@@ -45,6 +45,10 @@ export const startDaytona = async () => {
   }
   const change = (sandbox, changes) => (Object.assign(sandbox, changes), publish(sandbox.id), sandbox)
   const drop = ({ id }) => (sandboxes.delete(id), publish(id))
+  const destroyTime = (asked) => {
+    const minutes = Math.min(asked || Infinity, fake.longestMinutes)
+    return minutes === Infinity ? undefined : inMinutes(minutes)
+  }
   const launch = ({ name, labels = {}, target = 'us', ttlMinutes = 0, snapshot, env = {}, ...size }) => {
     const sandbox = {
       id: randomUUID(),
@@ -61,7 +65,7 @@ export const startDaytona = async () => {
     sandboxes.set(sandbox.id, sandbox)
     peakMachines = Math.max(peakMachines, sandboxes.size)
     const access = { public: false, networkBlockAll: false, toolboxProxyUrl: endpoint.replace(/api$/, 'toolbox') }
-    const times = { createdAt: inMinutes(0), lastActivityAt: inMinutes(0), autoDestroyAt: ttlMinutes ? inMinutes(ttlMinutes) : undefined }
+    const times = { createdAt: inMinutes(0), lastActivityAt: inMinutes(0), autoDestroyAt: destroyTime(ttlMinutes) }
     return change(sandbox, { ...access, ...times, state: 'started', desiredState: 'started' })
   }
 
@@ -120,10 +124,7 @@ export const startDaytona = async () => {
     const times = { createdAt: inMinutes(0), updatedAt: inMinutes(0), expiresAt: inMinutes(Number(minutes)) }
     return ok({ id: randomUUID(), sandboxId: id, token, ...times, sshCommand: `ssh -p ${fake.gateway.port} ${token}@127.0.0.1` })
   }
-  const setTtl = (sandbox, asked) => {
-    const minutes = Math.min(asked || Infinity, fake.longestMinutes)
-    return ok(change(sandbox, { autoDestroyAt: minutes === Infinity ? undefined : inMinutes(minutes) }))
-  }
+  const setTtl = (sandbox, asked) => ok(change(sandbox, { autoDestroyAt: destroyTime(asked) }))
 
   const route = ({ method, path, query, body }) => {
     const [, collection, key, action, value] = path.split('/').map(decodeURIComponent)

@@ -1,0 +1,25 @@
+/** An organization's maximum lifespan can shorten a new sandbox's TTL. Its lease then fails before any work is in it. */
+import type { CreateRequest, OperationOutcome } from '../contract.ts'
+import type { DaytonaConfig } from './config.ts'
+import type { Described } from './resources.ts'
+
+const prefix = 'lifespan:'
+
+/**
+ * A direct sandbox and a pool's are checked whenever their TTL moves.
+ * @returns the operation that fails the boot, if the sandbox would be destroyed before its lease's TTL
+ */
+export const lifespanOperation = (config: DaytonaConfig, request: CreateRequest, sandbox: Described): string | undefined => {
+  if (request.direct || request.leaseId === null) return undefined
+  const minutes = Math.round((Date.parse(sandbox.autoDestroyAt ?? '') - Date.parse(sandbox.createdAt ?? '')) / 60_000)
+  const leaseSeconds = request.maximumLifetimeSeconds - config.backstopSeconds
+  return minutes * 60 < leaseSeconds ? `${prefix}${minutes}` : undefined
+}
+
+/** Null for any other operation. */
+export const lifespanFailure = (operation: string): OperationOutcome | null => {
+  if (!operation.startsWith(prefix)) return null
+  const lifespan = `${operation.slice(prefix.length)}m`
+  const why = `the organization's maximum lifespan of ${lifespan} would destroy it before the lease's TTL. Use --ttl ${lifespan} or less`
+  return { kind: 'failed', why, retry: 'never' }
+}
