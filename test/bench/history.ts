@@ -1,7 +1,9 @@
 /** The API calls of daily commands and dashboard pages, after 10,000 and 100,000 leases have ended. */
+import { sql } from 'kysely'
 import { onlyToken } from '../../src/api/authenticate.ts'
 import { createApi } from '../../src/api/index.ts'
 import { silentLog } from '../../src/engine/context.ts'
+import { newestEvent } from '../../src/store/events.ts'
 import { root } from '../support/engine.ts'
 import { fill, openCrowd, slowProvider } from './crowd.ts'
 import { median, rounds, type BenchDatabase, type Row } from './shared.ts'
@@ -45,6 +47,9 @@ const timesAfter = async (database: BenchDatabase, count: number): Promise<Map<s
   await past.close()
   const crowd = await openCrowd(database.target, slowProvider(0))
   await fill(crowd, live, 3_600_000)
+  // Over a real history, the events have been numbered and autovacuum has run.
+  await newestEvent(crowd.store)
+  if (database.name === 'postgresql') await crowd.store.read(({ db }) => sql`vacuum analyze`.execute(db))
   const leaseIn = (state) =>
     crowd.store.read(({ db }) =>
       db
