@@ -6,7 +6,7 @@ import type { Described } from './resources.ts'
 const prefix = 'lifespan:'
 
 /**
- * A direct sandbox and a pool's are checked whenever their TTL moves.
+ * A direct sandbox is checked whenever its TTL moves, and a pool's has no lease yet.
  * @returns the operation that fails the boot, if the sandbox would be destroyed before its lease's TTL
  */
 export const lifespanOperation = (config: DaytonaConfig, request: CreateRequest, sandbox: Described): string | undefined => {

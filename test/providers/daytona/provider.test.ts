@@ -39,7 +39,7 @@ describe('create', () => {
     expect(lastCreate()).toMatchObject({ ...timers, snapshot: 'daytona-small', public: false })
   })
 
-  it("leaves the check of the organization's maximum lifespan to the lease that takes a pool's sandbox", async () => {
+  it("checks the organization's maximum lifespan only for a lease's own sandbox", async () => {
     daytona.longestMinutes = 60
     expect(await create({ maximumLifetimeSeconds: 86_400, leaseId: null })).not.toHaveProperty('operation')
     expect(await create({ maximumLifetimeSeconds: 86_400, leaseId: 'lh_0123456789ab' })).toHaveProperty('operation')
