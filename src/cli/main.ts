@@ -31,7 +31,12 @@ const build = (cli: Cli): Command => {
       outputError: (text, write) => write(text.replace(/^error: /, 'leasehold: ')),
     })
     // Aliases are left out of help.
-    .configureHelp({ helpWidth, subcommandTerm: (one) => one.name(), commandUsage: (one) => `${pathOf(one)} ${one.usage()}` })
+    .configureHelp({
+      helpWidth,
+      minWidthToWrap: 10,
+      subcommandTerm: (one) => one.name(),
+      commandUsage: (one) => `${pathOf(one)} ${one.usage()}`,
+    })
     .version(packageVersion(), '-V, --version', 'print the version')
     .helpCommand(false)
     .hook('preAction', () => {

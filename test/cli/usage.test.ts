@@ -216,6 +216,11 @@ describe('the command line', () => {
 
 describe('-h', () => {
   const terminal = { columns: 80 }
+  it('wraps its descriptions in a narrower terminal', async () => {
+    const { out } = await box.run(['warmup', '-h'], { columns: 60 })
+    expect(out.split('\n').filter(({ length }) => length > 60)).toEqual([])
+  })
+
   it.each(commands.map((words) => [words.join(' '), words] as const))('of %s shows at most 22 options', async (_name, words) => {
     const [short, full] = [await box.run([...words, '-h'], terminal), await box.run([...words, '--help'], terminal)]
     const countIn = ({ out }) => out.match(/^ {2}-/gm).length

@@ -18,7 +18,7 @@ const summaries: Readonly<Record<string, string>> = {
   detach: 'start the command, print the lease and return',
   id: 'run in an existing lease, and keep it afterwards',
   env: 'set a variable for the command; repeatable',
-  sync: 'copy the git work tree into the box first',
+  sync: 'copy tracked and unignored files to the box first',
   'sync-back': "like --sync, and apply the command's edits here",
   watch: 'like --sync, and keep sending your edits',
   download: 'copy these files out of the box afterwards',
