@@ -57,9 +57,9 @@ withGateway('daytona', () => {
     await setUp('brokered')
     daytona.longestMinutes = 60
     const refused = await box.cli(['warmup', '--provider', 'daytona'])
-    expect([refused.status, refused.err]).toEqual([1, expect.stringContaining('Use --ttl 60m or less')])
+    expect([refused.status, refused.err]).toEqual([1, expect.stringContaining('Use --ttl 55m or less')])
     await until(() => daytona.sandboxes.size === 0, 'the sandbox is deleted')
-    await ok('warmup', '--provider', 'daytona', '--ttl', '60m')
+    await ok('warmup', '--provider', 'daytona', '--ttl', '55m')
   })
 
   it('carries input, both outputs, signals and a terminal, and keeps the token out of the process list', async () => {
