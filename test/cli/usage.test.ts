@@ -119,8 +119,11 @@ describe('the command line', () => {
   )
 
   it.each([
-    ['lease release brave-otter', 'unless you add --retain'],
-    ['token list', 'leasehold admin --help'],
+    [
+      'lease release brave-otter',
+      `unknown command 'lease'; use "leasehold warmup", "leasehold list" or "leasehold stop LEASE", which deletes`,
+    ],
+    ['token list', `unknown command 'token'; see "leasehold admin --help"`],
     ['prune apply edge', "unknown command 'prune'"],
     ['sweeps', "unknown command 'sweeps'"],
     ['unfreeze', 'leasehold freeze --lift'],
@@ -218,6 +221,7 @@ describe('-h', () => {
   const terminal = { columns: 80 }
   it('wraps its descriptions in a narrower terminal', async () => {
     const { out } = await box.run(['warmup', '-h'], { columns: 60 })
+    expect(out).toContain('--keep')
     expect(out.split('\n').filter(({ length }) => length > 60)).toEqual([])
   })
 
