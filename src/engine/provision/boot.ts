@@ -1,6 +1,7 @@
 /** Polls a created box until it is ready, and replaces one that fails to boot. */
 import { redact } from '../../lib/redact.ts'
-import { classifyBoot, type BootRead } from '../../model/provision/boot.ts'
+import { classifyBoot, classifyLifespan, type BootRead } from '../../model/provision/boot.ts'
+import { isDirect } from '../../model/direct/labels.ts'
 import { isLaunchedWith } from '../../model/keeping/launch.ts'
 import { nextPlacement } from '../../model/provision/machine.ts'
 import { classifySetup, readSetup, setupFolder } from '../../model/provision/setup.ts'
@@ -12,9 +13,10 @@ import type { RowLock } from '../pipeline/index.ts'
 import { isRemote, remoteAccess } from '../backends/remote-access.ts'
 import { fallbackTiming } from '../../model/provision/timing.ts'
 import { callProvider, noOutcome, inspectRequestOf } from '../backends/call.ts'
+import { backstopSeconds } from '../backends/rearm.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
-import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
+import { awaitsSetup, lifetimeMs, reload, type ProvisionWork } from './load.ts'
 import { placementsOf, refusedText, rejectedPlacements, withRejection } from './placement.ts'
 import { showReason } from './reason.ts'
 import { recordRefusal } from './health.ts'
@@ -42,6 +44,14 @@ const readAs = (provider: Provider, read: ReadOutcome | undefined): BootRead => 
 const operationAs = (operation: OperationOutcome | undefined): BootRead | null => {
   if (operation?.kind !== 'failed') return operation?.kind === 'running' ? { kind: 'starting' } : null
   return operation.tryElsewhere ? { ...operation, code: operation.tryElsewhere, retry: 'elsewhere' } : operation
+}
+
+/** A direct box's guard is checked whenever it moves. */
+const lifespanRead = (provider: Provider, { lease }: ProvisionWork, found: FoundResource, calledAt: number): BootRead => {
+  const { backstopAt, createdAt, labels } = found
+  if (!provider.hasMaximumLifespan || lease === null || backstopAt === undefined || isDirect(labels ?? {})) return { kind: 'ready' }
+  const grantedMs = backstopAt - (createdAt ?? calledAt)
+  return classifyLifespan({ grantedMs, remainingMs: lifetimeMs(lease, calledAt), backstopMs: backstopSeconds(provider) * 1000 })
 }
 
 type Ask = <T>(call: (context: CallContext) => Promise<T> | undefined) => Promise<T | undefined>
@@ -84,7 +94,8 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
     pending === null
       ? await ask((call) => provider.read(identity, config, { ...call, skipsDependents: true, bootAgeMs: ageMs }))
       : undefined
-  const seen = pending ?? readAs(provider, read)
+  const state = pending ?? readAs(provider, read)
+  const seen = state.kind === 'ready' && read?.kind === 'present' ? lifespanRead(provider, work, read.found, calledAt) : state
   const boot = classifyBoot(seen, ageMs, {
     visibleAfterMs: attempt.deadline_at - (attempt.called_at ?? attempt.opened_at) + provider.visibilitySeconds * 1000,
     bootDeadlineMs: (provider.bootDeadlineSeconds ?? fallbackTiming.bootDeadlineSeconds) * 1000,

@@ -41,3 +41,21 @@ export const classifyBoot = (read: BootRead, ageMs: number, limits: { visibleAft
     }
   return { kind: 'wait' }
 }
+
+export interface Lifespan {
+  /** From the box's creation until the service destroys it. */
+  grantedMs: number
+  /** What is left of the lease's TTL. */
+  remainingMs: number
+  backstopMs: number
+}
+
+/** A box that its service would destroy before its backstop fails its lease, before any work is in it. */
+export const classifyLifespan = ({ grantedMs, remainingMs, backstopMs }: Lifespan): BootRead => {
+  // The service's two times may be a moment apart.
+  const grantedMinutes = Math.round(grantedMs / 60_000)
+  if (grantedMinutes * 60_000 >= remainingMs + backstopMs) return { kind: 'ready' }
+  const ttlMinutes = Math.floor(grantedMinutes - backstopMs / 60_000)
+  const why = `the organization's maximum lifespan is shorter than the lease's TTL and backstop. Use --ttl ${ttlMinutes}m or less`
+  return { kind: 'failed', why, retry: 'never' }
+}

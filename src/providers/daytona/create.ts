@@ -11,7 +11,6 @@ import { attemptTags } from '../cloud/tags.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Daytona } from './client.ts'
 import { imageFormat, sizeOf, type DaytonaConfig } from './config.ts'
-import { lifespanOperation } from './lifespan.ts'
 import { get } from './read.ts'
 import { describe, guardMinutes, nameLabel, nameOf, type Described } from './resources.ts'
 import { setupOperation } from './setup.ts'
@@ -88,8 +87,7 @@ export const createSandbox = async (open: () => Promise<Daytona>, request: Creat
     const { resource } = describe(daytona, answer)
     // Direct mode warns of its unarmed guard instead.
     if (!request.direct && !answer.autoDestroyAt) resource.facts[noBackstopFact] = 'true'
-    const operation = lifespanOperation(daytona.config, request, answer) ?? (request.setup && setupOperation)
-    return { kind: 'created', resource, ready: false, ...(operation && { operation }) }
+    return { kind: 'created', resource, ready: false, ...(request.setup ? { operation: setupOperation } : {}) }
   } catch (error) {
     return sent ? { kind: 'uncertain', message: errorText(error), resource: null } : rejection(error)
   }

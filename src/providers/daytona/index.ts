@@ -7,7 +7,6 @@ import { connect, type Daytona, describeKey } from './client.ts'
 import { defaultTiming, fallbackRegion, parseDaytonaConfig } from './config.ts'
 import { choicesOf, createSandbox, placementsOf } from './create.ts'
 import { checkBackend } from './doctor.ts'
-import { lifespanFailure } from './lifespan.ts'
 import { findSandboxes, listRegions, readSandbox } from './read.ts'
 import { removeSandbox } from './remove.ts'
 import { kind } from './resources.ts'
@@ -26,6 +25,7 @@ export const createDaytonaProvider = (): Provider => {
     locations: [fallbackRegion],
     backstop: 'destroys',
     backstopEndsStopped: true,
+    hasMaximumLifespan: true,
     exec: true,
     runsSetup: true,
     createIsRepeatable: true,
@@ -54,7 +54,7 @@ export const createDaytonaProvider = (): Provider => {
     outputOf: async (resource, words, given, context) => outputOf(await open(given, context), resource, words),
     // Earlier versions also stored an operation for a deletion.
     poll: async (resource, operation, given, context) =>
-      operation === setupOperation ? pollSetup(await open(given, context), resource) : (lifespanFailure(operation) ?? { kind: 'done' }),
+      operation === setupOperation ? pollSetup(await open(given, context), resource) : { kind: 'done' },
 
     topology: () => oneMember(kind),
     remove: async (resource, given, context) => removeSandbox(await open(given, context), resource),

@@ -42,3 +42,16 @@ it.each([
   expect([removal.verdict, removal.summary.includes('the runner is unreachable')]).toEqual([verdict, deletionsFail])
   expect([(await w.sweep(3)).outcome, await w.findings()]).toEqual(['clean', []])
 })
+
+it.each([
+  ['arrives', false],
+  ['is lost', true],
+])("fails a lease that the organization's maximum lifespan would cut short, when the create's answer %s", async (_, isLost) => {
+  const w = await open()
+  w.daytona.longestMinutes = 60
+  const restore = w.daytona.inject(({ method, path }) => isLost && method === 'POST' && path === '/sandbox' && 'lose-answer')
+  expect(await w.lease({ ttlSeconds: 56 * 60 })).toMatchObject({ state: 'failed', failureError: expect.stringContaining('--ttl 55m or') })
+  await w.eventually('the sandbox is deleted', () => w.daytona.sandboxes.size === 0)
+  restore()
+  expect(await w.lease({ ttlSeconds: 55 * 60 })).toMatchObject({ state: 'active' })
+})

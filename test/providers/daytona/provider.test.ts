@@ -39,12 +39,6 @@ describe('create', () => {
     expect(lastCreate()).toMatchObject({ ...timers, snapshot: 'daytona-small', public: false })
   })
 
-  it("checks the organization's maximum lifespan only for a lease's own sandbox", async () => {
-    daytona.longestMinutes = 60
-    expect(await create({ maximumLifetimeSeconds: 86_400, leaseId: null })).not.toHaveProperty('operation')
-    expect(await create({ maximumLifetimeSeconds: 86_400, leaseId: 'lh_0123456789ab' })).toHaveProperty('operation')
-  })
-
   it.each([
     [{ type: 'daytona-large' }, { snapshot: 'daytona-large' }],
     [{ type: '2cpu-4gb' }, { cpu: 2, memory: 4, disk: 3, buildInfo: { dockerfileContent: 'FROM ubuntu:24.04\n' } }],
