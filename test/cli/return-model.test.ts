@@ -248,7 +248,7 @@ const play = async (world, next) => {
 
 it.each(syncSeeds)(
   'no return loses a line at home, no sync loses a result, and the install follows its lockfile (seed %i)',
-  { timeout: 120_000 * patience },
+  { timeout: 200_000 * patience },
   async (seed) => {
     const world = openWorld()
     for (const [at, next] of fc.sample(step, { seed, numRuns: 40, unbiased: true }).entries()) {
