@@ -106,7 +106,7 @@ export interface Provider extends Timing {
   /** The backstop also ends a machine that is stopped. */
   readonly backstopEndsStopped?: true
   /** An account's limit can bring `backstopAt` forward, so a new box's is compared with its lease. */
-  readonly hasMaximumLifespan?: true
+  readonly hasMaximumLifespan?: boolean
   /** Listings do not show a machine's `power`, so sweeps read each orphaned machine. */
   readonly powerNeedsRead?: true
   /** All types of a region share one spot quota, so `spotFallback` skips the others after a quota refusal. */

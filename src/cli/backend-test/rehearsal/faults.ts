@@ -19,6 +19,8 @@ export const withFault = (provider: Provider, fault: Fault): Provider => {
   const inspect = provider.inspect?.bind(provider)
   const rearm = provider.rearm?.bind(provider)
   const changed: Partial<Provider> = {
+    // The test shortens backstops itself.
+    hasMaximumLifespan: false,
     async create(request, context) {
       const limit = fault.kind === 'short-lived' ? fault.seconds : longestLifetimeSeconds
       const outcome = await provider.create(
