@@ -2,13 +2,14 @@
 import { fork } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join, resolve } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { parse } from 'yaml'
 import { listPids, processEnvironment } from '../../src/lib/host.ts'
 import { cleanEnvironment } from '../support/coordinator.ts'
+import { removeFolder } from '../support/remove-folder.ts'
 import { until } from '../support/until.ts'
 
 export const checkout = resolve(import.meta.dirname, '../..')
@@ -41,7 +42,7 @@ export const startJob = (inputs, { env = {}, action = checkout, workspace = '' }
   }
   onTestFinished(async () => {
     await killAll()
-    rmSync(root, { recursive: true, force: true })
+    removeFolder(root)
   })
 
   let steps = 0

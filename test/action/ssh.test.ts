@@ -1,5 +1,5 @@
 /** The action against moto, with a real guest behind the instance. */
-import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, realpathSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -8,6 +8,7 @@ import { awsCli, withAws } from '../support/aws/suite.ts'
 import { freePort, request, startCoordinator } from '../support/coordinator.ts'
 import { awsWithGuest } from '../support/guest/aws.ts'
 import { guestSuite } from '../support/guest/index.ts'
+import { removeFolder } from '../support/remove-folder.ts'
 import { until } from '../support/until.ts'
 import { startJob } from './runner.ts'
 
@@ -20,7 +21,7 @@ withAws('aws', () => {
       onTestFinished(async () => {
         await coordinator.kill()
         await aws.stop()
-        rmSync(root, { recursive: true })
+        removeFolder(root)
       })
       const box = boxAt(root, null, { LEASEHOLD_DATA: root })
       expect(await box.cli(aws.addBackend)).toMatchObject({ status: 0 })

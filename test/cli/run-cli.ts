@@ -1,11 +1,12 @@
 /** Runs command lines in this process, against a home and data folder of the test's own. */
 import { spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, realpathSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCli } from '../../src/cli/main.ts'
 import type { Transport } from '../../src/box/transport.ts'
 import type { Io } from '../../src/cli/support/io.ts'
+import { removeFolder } from '../support/remove-folder.ts'
 
 export interface Result {
   status: number
@@ -40,7 +41,7 @@ export const sandbox = (url: string): Sandbox => {
     root,
     data: join(root, 'data'),
     environment,
-    remove: () => rmSync(root, { recursive: true, force: true }),
+    remove: () => removeFolder(root),
     run: async (argv, changes = {}) => {
       const result: Result = { status: -1, out: '', err: '' }
       result.status = await runCli(argv, {

@@ -1,7 +1,7 @@
 /** Places to open boxes in, each with a data folder of its own. */
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, realpathSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +10,7 @@ import { startSshBox } from '../cli/boxes/sshd.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
 import { seedData } from '../support/databases.ts'
 import { cleaningEnds } from '../support/leftovers.ts'
+import { removeFolder } from '../support/remove-folder.ts'
 import { makeSshKey } from '../support/services/sshd.ts'
 
 /** @param prepare returns the `provider`, and optionally its `settings`, `env`, `close`, and faults such as `cut` */
@@ -37,7 +38,7 @@ export const openWorld = async (mode, prepare) => {
     async close() {
       await (coordinator ? coordinator.stop() : cleaningEnds(root))
       await close?.()
-      rmSync(root, { recursive: true, force: true })
+      removeFolder(root)
     },
   }
 }

@@ -1,7 +1,7 @@
 /** One computer with two repositories and a real Engine, with or without a coordinator. Only its time is simulated. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
@@ -12,6 +12,7 @@ import { openClaims } from '../../src/store/claims.ts'
 import { executable, freePort, startCoordinator } from '../support/coordinator.ts'
 import { ageLeases, seedData } from '../support/databases.ts'
 import { cleaningEnds } from '../support/leftovers.ts'
+import { removeFolder } from '../support/remove-folder.ts'
 import { runWithStreams } from '../support/run-here.ts'
 import { dockerAt, readEngine, untilStopped } from '../support/services/docker-command.ts'
 import { isSharedEngine } from '../support/services/docker-suite.ts'
@@ -80,7 +81,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
   onTestFinished(async () => {
     await (coordinator ? coordinator.stop() : cleaningEnds(root))
     await wipe()
-    rmSync(root, { recursive: true, force: true, maxRetries: 5 })
+    removeFolder(root)
   })
 
   const passDirectly = async (ms) => {

@@ -1,10 +1,11 @@
 /** Repositories for tests, in folders of their own. */
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import { memoryTree, type FileTree } from '../../src/prune/file-tree.ts'
 import { openRepository } from '../../src/prune/git/repository.ts'
+import { removeFolder } from './remove-folder.ts'
 
 export interface TestRepository {
   folder: string
@@ -15,7 +16,7 @@ export interface TestRepository {
 
 export const scratchFolder = (): { folder: string; remove: () => void } => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-git-'))
-  return { folder, remove: () => rmSync(folder, { recursive: true, force: true }) }
+  return { folder, remove: () => removeFolder(folder) }
 }
 
 /** The files of each commit that `commit` made, unless it has symlinks. */

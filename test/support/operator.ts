@@ -1,7 +1,7 @@
 /** One person without a coordinator: a data folder of their own, and the command line in this process or in one that can be killed. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
+import { mkdtempSync, realpathSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -14,6 +14,7 @@ import { context } from '../../src/plugin/conformance/request.ts'
 import { argumentsOf, pids } from '../providers/process/support.ts'
 import { boxFolders } from './boxes.ts'
 import { cleanEnvironment, executable } from './coordinator.ts'
+import { removeFolder } from './remove-folder.ts'
 import { runHere } from './run-here.ts'
 
 export const main = resolve(executable, '../../src/main.ts')
@@ -70,7 +71,7 @@ export const openOperator = () => {
       for (const { resource } of (await listAll(provider, {})).resources) await provider.remove(resource, { graceSeconds: 0 }, context())
       await Promise.all(children.values())
       cloud.close()
-      rmSync(data, { recursive: true, force: true })
+      removeFolder(data)
     },
   }
 }

@@ -14,6 +14,7 @@ import { startAzure } from '../support/azure/server.ts'
 import { addBackend } from '../support/guest/cloud.ts'
 import { refusal } from '../support/hetzner/fake.ts'
 import { isCreate, startHetzner } from '../support/hetzner/server.ts'
+import { removeFolder } from '../support/remove-folder.ts'
 import { tier } from '../support/tiers.ts'
 import { patience, until } from '../support/until.ts'
 import { wakeWatcher, watcherFolder } from '../support/watcher.ts'
@@ -35,7 +36,7 @@ const open = async (provider = 'hetzner', system = 'linux') => {
     watcherOf(root, provider).retire()
     await until(() => shells().length === 0, 'the watcher exits')
     await cloud.stop()
-    rmSync(root, { recursive: true })
+    removeFolder(root)
   })
   const cli = (line, options?) => box.cli(line.split(' '), options)
   expect(await box.cli([...addBackend(provider, { ...cloud.settings, visibilitySeconds: 0 }), '--default'])).toMatchObject({ status: 0 })

@@ -23,6 +23,7 @@ import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { openBox } from '../../../src/library/index.ts'
 import { loginProblem } from '../../../src/providers/ssh/login-errors.ts'
 import { openClaims } from '../../../src/store/claims.ts'
+import { removeFolder } from '../../support/remove-folder.ts'
 import { hasSshd, makeSshKey } from '../../support/services/sshd.ts'
 import { until } from '../../support/until.ts'
 import { startCoordinator } from '../coordinator.ts'
@@ -53,7 +54,7 @@ describe.runIf(hasSshd)('run over SSH', () => {
   afterEach(async () => {
     await Promise.all([ssh.close(), coordinator.close()])
     cli.remove()
-    rmSync(root, { recursive: true })
+    removeFolder(root)
   })
 
   /** The command's output is added to `err`. */

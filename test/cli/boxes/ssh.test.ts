@@ -9,6 +9,7 @@ import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { cloudInit, workFolder } from '../../../src/providers/cloud/user-data.ts'
 import { openClaims } from '../../../src/store/claims.ts'
 import { guestSuite, relay, startGuest } from '../../support/guest/index.ts'
+import { removeFolder } from '../../support/remove-folder.ts'
 import { until } from '../../support/until.ts'
 import { leaseView, startCoordinator } from '../coordinator.ts'
 import { boxAt, inProcess } from './box.ts'
@@ -42,7 +43,7 @@ guestSuite('run on an SSH box', () => {
   afterAll(async () => {
     await guest?.stop()
     await coordinator.close()
-    rmSync(root, { recursive: true })
+    removeFolder(root)
   })
 
   /** An environment in which ssh reads this as the user's configuration. */

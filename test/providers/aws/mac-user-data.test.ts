@@ -1,7 +1,7 @@
 /** A Mac's user data under sh, in a temporary root. `launchctl` and `shutdown` are stand-ins, and the metadata service is on loopback. */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,6 +11,7 @@ import { guestOf } from '../../../src/providers/aws/guest.ts'
 import { macUserData } from '../../../src/providers/aws/mac-user-data.ts'
 import { backstopTags, machineTags } from '../../../src/providers/cloud/guest-tags.ts'
 import { metadataOf } from '../../support/guest/aws.ts'
+import { removeFolder } from '../../support/remove-folder.ts'
 import { until } from '../../support/until.ts'
 
 /** Boots a Mac that has seen a backstop of an hour for `age` seconds, and returns the arguments of its shutdown, if any. */
@@ -54,7 +55,7 @@ const shutdownOf = async (age, tags) => {
     daemon.kill()
     await once(daemon, 'close')
     metadata.close()
-    rmSync(root, { recursive: true, maxRetries: 5 })
+    removeFolder(root)
   })
   await until(() => polls > 9, 'one more poll than the backstop needs')
   return [log, existsSync(join(root, 'shutdown')) ? readFileSync(join(root, 'shutdown'), 'utf8') : null]

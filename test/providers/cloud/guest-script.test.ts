@@ -8,6 +8,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { guardScript } from '../../../src/guard/script.ts'
 import { guestScript, timedGuardScript } from '../../../src/providers/cloud/guest-script.ts'
 import { backstopTags, guardTags, machineTags, supersededTags } from '../../../src/providers/cloud/guest-tags.ts'
+import { removeFolder } from '../../support/remove-folder.ts'
 import { until } from '../../support/until.ts'
 
 const direct = { guard: guardScript, provider: 'aws' }
@@ -45,7 +46,7 @@ const start = (tags, { age, role = null, readTags = 'cat tags', disk = 'writable
   onTestFinished(async () => {
     child.kill()
     await once(child, 'close')
-    rmSync(folder, { recursive: true, maxRetries: 5 })
+    removeFolder(folder)
   })
   /** Whether it has ended itself after more polls than it needs to. */
   const ends = async () => {

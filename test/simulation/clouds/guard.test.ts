@@ -1,7 +1,7 @@
 /** The guard of a direct cloud machine in a plain shell, reading a simulated machine's tags and deleting it over loopback HTTP. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +10,7 @@ import { guardScript } from '../../../src/guard/script.ts'
 import { guestScript } from '../../../src/providers/cloud/guest-script.ts'
 import { guardTags } from '../../../src/providers/cloud/guest-tags.ts'
 import { openCloud } from '../../../src/providers/simulated/cloud.ts'
+import { removeFolder } from '../../support/remove-folder.ts'
 import { until } from '../../support/until.ts'
 
 const now = 1_000_000
@@ -43,7 +44,7 @@ it.each([
     await once(child, 'close')
     server.close()
     cloud.close()
-    rmSync(folder, { recursive: true, maxRetries: 5 })
+    removeFolder(folder)
   })
   await until(() => reads > 12, 'twelve polls')
   expect(isRunning()).toBe(true)

@@ -4,10 +4,11 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { removeFolder } from '../remove-folder.ts'
 import { serviceOr } from '../services/skip.ts'
 import { hasSshd, makeSshKey } from '../services/sshd.ts'
 
@@ -54,7 +55,7 @@ export const startGateway = async (daytona) => {
     folder: join(home, 'work'),
     async stop() {
       await new Promise((resolve) => server.close(resolve))
-      rmSync(root, { recursive: true })
+      removeFolder(root)
     },
   }
 }

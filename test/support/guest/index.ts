@@ -4,10 +4,11 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
+import { removeFolder } from '../remove-folder.ts'
 import { serviceOr } from '../services/skip.ts'
 import { until } from '../until.ts'
 
@@ -122,7 +123,7 @@ export const startGuest = async (userData, { ports = [] as number[], pollSeconds
     child.kill('SIGKILL')
     await Promise.all([closed, ssh.close(), ...outward.map((one) => one.close())])
     await until(() => attempt(() => groups.filter(existsSync).forEach(removeGroup)), 'the processes of the guest have exited')
-    rmSync(folder, { recursive: true, force: true })
+    removeFolder(folder)
   }
   return {
     /** Where its sshd is on this machine's loopback. */

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { removeFolder } from '../remove-folder.ts'
 import { until } from '../until.ts'
 import { imageName, makeImage } from './docker.ts'
 
@@ -54,7 +55,7 @@ export const startPodman = async () => {
   }
   const stop = async () => {
     await running.halt()
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
+    removeFolder(folder)
   }
   return { host, image: imageName, network: running.network, restart, stop }
 }
