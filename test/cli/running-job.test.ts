@@ -1,5 +1,5 @@
 /** Syncs beside a job that is writing a tracked file. A folder of this machine is the box. */
-import { existsSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
@@ -230,6 +230,28 @@ it('leaves nothing for the command that --replace stops', async () => {
   home('echo new > results')
   await (await runner.detach(':', { ifRunning: 'replace' })).read(60)
   expect(inBox('cat results')).toBe('new\n')
+})
+
+describe("when the previous command's output arrives while its folder is deleted", () => {
+  /** The box's `rm` finds a new file in the emptied folder while the file `late` exists. */
+  const startSecond = async (afterWriting) => {
+    const rm = `[ -e ${root}/late ] && [ -e "$2/out.0" ] || exec /bin/rm "$@"; /bin/rm -r "$2"/*; : > "$2/out.0"; ${afterWriting}; rmdir "$2"`
+    mkdirSync(join(root, 'bin'))
+    writeFileSync(join(root, 'bin/rm'), `#!/bin/sh\n${rm}`, { mode: 0o755 })
+    const racing = runnerAt(join(root, 'home'), standInLease(), localBox(there, { PATH: `${root}/bin:${process.env.PATH}`, HOME: root }))
+    await (await racing.detach(':')).read(60)
+    sh(root, 'touch late')
+    return racing.detach('exit 7')
+  }
+
+  it('the next command starts', async () => {
+    const second = await startSecond(`/bin/rm ${root}/late`)
+    expect([(await second.read(60)).ended.exitStatus, existsSync(join(root, 'late'))]).toEqual([7, false])
+  })
+
+  it('the next command is refused if the folder stays', async () => {
+    await expect(startSecond(':')).rejects.toThrow(/the command was not started: .*not empty/)
+  })
 })
 
 it('skips the file in a watch with one warning, sends it after the job, and follows a branch without a warning', async () => {

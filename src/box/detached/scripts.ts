@@ -16,7 +16,8 @@ export const unwritableStatus = 73
 
 /**
  * Arguments: the places, the lines for `about` and `purpose`, `setsid` or `stay`, `synced` or `unsynced`, the command. Stdin reaches the command through a pipe, never a
- * file. The previous command's processes get a second to end. A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
+ * file. The previous command's processes get a second to end. Its output writer may add a file during the deletion, which is then repeated.
+ * A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
  */
 export const startScript = `${locate}
 _lh_about=$1 _lh_purpose=$2 _lh_session=$3 _lh_tree=$4
@@ -41,7 +42,7 @@ _lh_make_job() {
   _lh_job=$_lh_place
   mkdir -m 700 "$_lh_job"
 }
-_lh_delete_job && _lh_make_job && (
+{ _lh_delete_job 2> /dev/null || _lh_delete_job; } && _lh_make_job && (
   pwd -P | cat > "$_lh_job/folder" && cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began &&
     { [ -z "$_lh_name" ] || echo "$_lh_name" | cat > uncollected; } &&
     printf '%s\\n' "$_lh_purpose" | cat > purpose && echo "$_lh_about" | cat > about
