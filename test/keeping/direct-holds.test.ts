@@ -116,6 +116,19 @@ describe('after its hold, an expired direct machine', () => {
   })
 
   it.each([
+    ['expired', 5],
+    ['active', 0.25],
+  ])('is listed as %s after a hold of %s hours, and needs no review', async (state, hours) => {
+    const { run, lease, hold, pass } = await openWorld()
+    await hold()
+    pass(hours * hourMs)
+    await run(`hold remove ${lease.id}`)
+    const { direct, review } = JSON.parse((await run('status --json')).out)
+    expect([direct.machines.map((machine) => machine.state), review.items]).toEqual([[state], []])
+    expect((await run('machines')).out.includes('expired')).toBe(state === 'expired')
+  })
+
+  it.each([
     ['before', ['stop ID', 'hold remove ID', 'cleanup --overdue']],
     ['after', ['hold remove ID', 'stop ID']],
   ])('is deleted at once if it was stopped %s', async (_, lines) => {

@@ -4,7 +4,7 @@ import { storedPrice, tablePrice } from '../../model/cost.ts'
 import { expiredAtOf, notesOf } from '../../model/direct/auto-cleanup.ts'
 import { type Claim, isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
-import type { DirectMachineView } from '../../model/direct/machines.ts'
+import { machineStateOf, type DirectMachineView } from '../../model/direct/machines.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
@@ -46,11 +46,6 @@ const isHeldOnRequest = async (runtime: DirectRuntime, record: LeaseRecord): Pro
   return findings.every((row) => row.state !== 'open' || isBlockedOnRequest(readEvidence(row).signs))
 }
 
-const stateOf = ({ deletion, expiredAt, now }: DirectMachine): DirectMachineView['state'] => {
-  if (deletion === null) return now < expiredAt ? 'active' : 'expired'
-  return deletion.hasFailed ? 'deletion-failed' : 'deleting'
-}
-
 const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number): Promise<DirectMachineView> => {
   const { lease, instance, removals } = record
   const read = runtime.claims.read(lease.id)
@@ -64,11 +59,12 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
   const cleanupAt = read.kind === 'claim' && isReady(read.claim) ? expiredAtOf(read.claim, lease.expires_at) : lease.expires_at
   const floorAt = read.kind === 'claim' ? floorOf(notesOf(read.claim)) : 0
   const resultsAt = read.kind === 'claim' ? await resultsDeadline(runtime, record, read.claim) : null
+  const ttlEndsAt = hardEnd(leaseFacts(lease))
   const facts: DirectMachine = {
     isKept: isKept || isHeld,
     endlesslyHeldSince: floorAt === endlessMs && !isKept ? Math.min(lease.expires_at, isOrdered ? orderedAt : Infinity) : null,
     // No client can resume after the TTL, so the grace period of a running command ends there.
-    expiredAt: Math.min(cleanupAt, Math.max(floorAt, hardEnd(leaseFacts(lease)))),
+    expiredAt: Math.min(cleanupAt, Math.max(floorAt, ttlEndsAt)),
     // A machine that the watcher has left for long has a sign that only the provider shows.
     isWatched: hasWatcher(runtime, lease) && resultsAt === null && cleanupAt <= now && now - cleanupAt < slowDeletionMs,
     deletion: isOrdered ? { orderedAt, hasFailed: failed !== undefined } : null,
@@ -80,7 +76,7 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
     slug: lease.slug,
     provider: lease.provider,
     backend: lease.backend,
-    state: facts.isKept ? keptState : stateOf(facts),
+    state: facts.isKept ? keptState : machineStateOf(facts, ttlEndsAt),
     disposition: dispositionOf({ kind: 'direct', ...facts }),
     createdAt: iso(lease.created_at),
     endsAt: iso(facts.endlesslyHeldSince ?? (isOrdered ? orderedAt : facts.expiredAt)),

@@ -1,5 +1,5 @@
 /** The cloud machines and pods of direct mode in `status`, and their items in its review queue. */
-import type { Disposition } from '../reports/disposition.ts'
+import type { DirectMachine, Disposition } from '../reports/disposition.ts'
 import type { Price, ReviewItemView, ReviewQueueView } from '../wire/index.ts'
 import { stopCommand } from './overdue.ts'
 
@@ -11,7 +11,7 @@ export interface DirectMachineView {
   state: 'active' | 'kept' | 'held' | 'expired' | 'deleting' | 'deletion-failed'
   disposition: Disposition
   createdAt: string
-  /** When it expired or will expire, or else when its deletion was ordered. */
+  /** When it expired or will expire, counting the hour after a hold, or else when its deletion was ordered. */
   endsAt: string
   /** From when `cleanup` takes it for expired. That is hours after its TTL if its run was killed. */
   cleanupAt: string
@@ -25,6 +25,12 @@ export interface DirectMachineView {
   resultsUntil: string | null
   /** `stop` needs `--reclaim` for it. */
   isClaimedElsewhere: boolean
+}
+
+/** For a machine that nothing keeps. In the hour after a hold, its lease can be over although no cleanup takes it yet. */
+export const machineStateOf = ({ deletion, expiredAt, now }: DirectMachine, ttlEndsAt: number): DirectMachineView['state'] => {
+  if (deletion === null) return now < Math.min(expiredAt, ttlEndsAt) ? 'active' : 'expired'
+  return deletion.hasFailed ? 'deletion-failed' : 'deleting'
 }
 
 export const directLimitText = `boxes that were leased from another data folder or computer; "leasehold cleanup --dry-run" lists the accounts' boxes`
