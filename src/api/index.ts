@@ -14,6 +14,7 @@ import { LeaseholdError } from '../model/errors.ts'
 import { nestsDeeperThan } from '../model/nesting.ts'
 import type { Api, EngineState, PruneDoor, SchemaTypes, Wiring } from './app.ts'
 import { createAuthenticator, type Authenticator } from './authenticate.ts'
+import { addConnectionEnding } from './closing.ts'
 import { dashboardRoutes } from './dashboard.ts'
 import { createErrorHandler, largestBody, rawBadRequest } from './errors.ts'
 import { checkBrowser, createHostCheck } from './host-check.ts'
@@ -238,6 +239,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
   const signIn = addSignIn(app, options.authenticator ?? createAuthenticator(context, oidc))
   addBodies(app)
   addLog(app, log)
+  addConnectionEnding(app)
   app.addHook('preClose', (done) => {
     closing.abort()
     done()
