@@ -98,6 +98,21 @@ browserSuite('the dashboard', () => {
     expect((await stage.ask('/v1/holds')).holds.map(({ reason }) => reason).toSorted()).toEqual([markup, 'core dump not copied yet'])
   })
 
+  it('takes the key / as soon as the search box is shown', async () => {
+    const { page } = await signIn()
+    await page.evaluate(() => {
+      const observer = new MutationObserver(() => {
+        if (!document.querySelector('[type=search]')) return
+        observer.disconnect()
+        document.body.dispatchEvent(new KeyboardEvent('keydown', { key: '/', bubbles: true }))
+      })
+      observer.observe(document.body, { childList: true, subtree: true })
+    })
+    await go(page, 'leases')
+    await page.getByRole('link', { name: 'deploy-test' }).waitFor()
+    expect(await page.evaluate(() => document.activeElement.type)).toBe('search')
+  })
+
   it('shows markup in a label and in a reason as text', async () => {
     const { page } = await signIn()
     await page.getByRole('link', { name: 'Leases', exact: true }).click()

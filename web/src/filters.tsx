@@ -1,6 +1,6 @@
 /** Controls that filter a list. Each keeps its value in the address, and returns to the first page. */
 import type { JSX } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { ProjectView } from '../../src/model/wire/index.ts'
 import { useData, withQuery, type Loaded, type Query } from './api.ts'
 import { changedQuery, replace, route } from './route.ts'
@@ -11,12 +11,13 @@ export const Search = ({ name, label, hint }: { name: string; label: string; hin
   const current = route.use().query[name] ?? ''
   const [typed, setTyped] = useState(current)
   const box = useRef<HTMLInputElement>(null)
-  useEffect(() => setTyped((old) => (old.trim() === current ? old : current)), [current])
+  // Layout effects run before the box is shown, so that no early key is lost.
+  useLayoutEffect(() => setTyped((old) => (old.trim() === current ? old : current)), [current])
   useEffect(() => {
     const timer = setTimeout(() => typed.trim() !== current && filter({ [name]: typed.trim() }), 250)
     return () => clearTimeout(timer)
   }, [typed])
-  useEffect(() => {
+  useLayoutEffect(() => {
     const focus = (event: KeyboardEvent): void => {
       if (event.key !== '/' || event.target === box.current) return
       event.preventDefault()

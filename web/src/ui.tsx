@@ -1,6 +1,6 @@
 /** The building blocks of every page. */
 import type { ComponentChildren, JSX } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { byCost } from '../../src/model/cost.ts'
 import type { Money, ShownStatus } from '../../src/model/wire/index.ts'
 import { outdatedSince, serverNow, type Loaded } from './api.ts'
@@ -81,7 +81,7 @@ interface PageProps extends Children {
 
 export const Page = ({ title, back, lead, badge, actions, children }: PageProps): JSX.Element => {
   const heading = useRef<HTMLHeadingElement>(null)
-  useEffect(() => {
+  useLayoutEffect(() => {
     document.title = `${title} · Leasehold`
     if (!document.querySelector('dialog[open]')) heading.current?.focus({ preventScroll: true })
   }, [title])
