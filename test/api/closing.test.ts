@@ -21,8 +21,8 @@ const openConnection = async (sent) => {
     await store.close()
     await database.drop()
   })
-  let received = ''
-  socket.on('data', (chunk) => (received += chunk))
+  const chunks = []
+  socket.on('data', (chunk) => chunks.push(chunk))
   const text = sent.replace('TOKEN', bench.admin)
   socket.write(text)
   const [serverSide] = await accepted
@@ -30,7 +30,7 @@ const openConnection = async (sent) => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] })
   const closed = bench.api.close()
   await until(() => !bench.api.server.listening, 'the server stops listening')
-  return { socket, serverSide, closed, received: () => received }
+  return { socket, serverSide, closed, received: () => chunks.join('') }
 }
 
 const body = '{"name":"later"}'

@@ -30,6 +30,7 @@ import type { ServeOptions } from '../settings/serve-options.ts'
 import { sweepsOff } from '../../model/settings/sweep.ts'
 
 const stopGraceMs = 10_000
+const exitAfterMs = 1000
 const stopSignals: NodeJS.Signals[] = ignoresHangUp ? ['SIGINT', 'SIGTERM'] : ['SIGINT', 'SIGTERM', 'SIGHUP']
 const dayMs = 86_400_000
 
@@ -93,13 +94,16 @@ const warnOfDirect = (data: string, log: Logger): void => {
   log.warn({ leases }, 'this data folder has direct leases, which the coordinator does not manage: see "leasehold list --direct"')
 }
 
+/** A call that has outlasted its grace period, such as an image's pull, could keep the process alive, and its result cannot be recorded. */
+const exitSoon = (): void => void setTimeout(() => process.exit(), exitAfterMs).unref()
+
 /** Runs until a signal stops it; calls in flight finish and their results are recorded. It restarts after a fork or a restore of its database. */
 export const serve = async (options: ServeOptions): Promise<void> => {
   const log = createLog(options.settings.logLevel.value)
   let port = options.settings.port.value
   for (;;) {
     const end = await withTeardown((atEnd) => serveOnce(options, port, log, atEnd))
-    if (end.kind === 'signal') return
+    if (end.kind === 'signal') return exitSoon()
     // Clients know this port.
     port = end.port
     log.warn({}, `the database was ${end.kind}; restarting the coordinator`)
