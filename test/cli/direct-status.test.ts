@@ -135,4 +135,5 @@ it('needs no review for an expired machine that its watcher deletes', async () =
   const world = await priced()
   world.expire(await world.warmup())
   expect(await world.json('status')).toMatchObject({ review: { items: [] }, direct: { machines: [{ disposition: 'scheduled' }] } })
+  expect(await world.json('machines')).toMatchObject([{ endedBy: expect.stringContaining("its backend's watcher") }])
 })

@@ -251,6 +251,8 @@ const enderNames: Record<End['by'], string> = {
   cleanup: '"leasehold cleanup"',
 }
 
+const enderOf = ({ by, condition }: End): string => (condition === 'watcher-lives' ? "its backend's watcher" : enderNames[by])
+
 /** The first end in a few words, for a table. */
 const briefText = ({ ends, standing, blockedBy, next }: Forecast, now: number): string => {
   const end = toldEnds(ends).find(({ condition }) => condition !== 'coordinator-down')
@@ -262,18 +264,19 @@ const briefText = ({ ends, standing, blockedBy, next }: Forecast, now: number): 
   if (end === undefined) return `${(standing && standingBriefs[standing]) ?? byOperator}${blocked}`
   if (end.by === 'sweep' && blocks.length > 0 && next.some(({ discards }) => discards)) return `${byOperator}${blocked}`
   if (end.condition === 'refusal-ends') return `a retry of its refused deletion${blocked}`
-  if (end.dependsOn !== null) return `${enderNames[end.by]}, if ${end.dependsOn}${blocked}`
-  const name = end.condition === 'create-fails' ? 'a failed create, or expiry' : enderNames[end.by]
+  if (end.dependsOn !== null) return `${enderOf(end)}, if ${end.dependsOn}${blocked}`
+  const name = end.condition === 'create-fails' ? 'a failed create, or expiry' : enderOf(end)
   if (end.earliest === null || end.earliest <= now) return `${name}${blocked}`
   const isExact = end.latest === end.earliest || end.condition === 'still-running' || end.by === 'guard'
   return `${name} ${isExact ? 'at' : 'from'} ${iso(end.earliest)}`
 }
 
-const deletionReason = ({ by, condition, dueAt, earliest, renewableUntil }: End): string => {
+const deletionReason = (end: End): string => {
+  const { condition, dueAt, earliest, renewableUntil } = end
   if (condition === 'retry-succeeds') return 'a retry of its failed deletion'
-  if (earliest !== dueAt) return `${enderNames[by]}, after its hold ends`
-  if (renewableUntil !== null && renewableUntil > dueAt) return `${enderNames[by]}, unless renewed`
-  return enderNames[by]
+  if (earliest !== dueAt) return `${enderOf(end)}, after its hold ends`
+  if (renewableUntil !== null && renewableUntil > dueAt) return `${enderOf(end)}, unless renewed`
+  return enderOf(end)
 }
 
 const deletionView = (forecast: Forecast): NonNullable<ForecastView['deletion']> | null => {
