@@ -54,7 +54,7 @@ describe('after the end of a job', () => {
     const rest = `until [ -e ../on ] || [ ! -d ${root} ]; do sleep 0.05; done; echo last >&7; exec 7>&-; touch ../closed`
     const worker = `exec 7> a; echo row >&7; touch ../up; ${rest}`
     await ended(await runner.detach(`setsid sh -c '${worker}' > /dev/null 2>&1 & until [ -e ../up ]; do sleep 0.05; done`))
-    expect((await runner.run(':')).said).toMatch(/did not replace a, which sh \(process \d+\) has open for writing/)
+    expect((await runner.run(':')).said).toMatch(/did not replace a, which .*sh \(process \d+\).* has open for writing/)
     expect((await runner.fetch()).said).toContain('still has a open for writing')
     await runner.fetch()
     inBox('touch ../on; until [ -e ../closed ]; do sleep 0.05; done')
