@@ -5,6 +5,10 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { unsavedRecord } from '../../../src/store/unsaved.ts'
 
+/** A real box sees only its own processes. A search of all this machine's open files would take seconds beside other suites. */
+const ownDescriptors = '$(for own in $(/bin/grep -lszxF "TEST_BOX=$TEST_BOX" /proc/[0-9]*/environ); do echo "${own%environ}fd/*"; done)'
+const withOwnProcesses = (word) => word.replaceAll('/proc/[0-9]*/fd/*', () => ownDescriptors)
+
 export const localBox = (folder, env = process.env, shell = '/bin/sh') => ({
   folder,
   isLocal: false,
@@ -12,8 +16,8 @@ export const localBox = (folder, env = process.env, shell = '/bin/sh') => ({
   open: async ([, ...words]) => {
     const child = spawn(
       shell,
-      words.map((word) => (word === '/bin/sh' ? shell : word)),
-      { env },
+      words.map((word) => (word === '/bin/sh' ? shell : withOwnProcesses(word))),
+      { env: { ...env, TEST_BOX: folder } },
     )
     const { stdin, stdout, stderr } = child
     return { stdin, stdout, stderr, closed: once(child, 'close').then(([code]) => code), close: () => child.kill('SIGKILL') }
