@@ -17,8 +17,10 @@ import { thenDelete, type JobBox } from '../leasing/collect.ts'
 import { attachLease, type LeaseHandle } from '../leasing/handle.ts'
 import { runningSource } from '../leasing/run/return.ts'
 import { warnReaderBeforeTtl } from '../leasing/ttl-warning.ts'
+import { adviseFormerBox } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { copyAdvice } from '../model/lease/stopped.ts'
+import { thisTree } from '../model/lease/tree-name.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { finishJob, type JobOptions, releaseJob } from './leasing/end-job.ts'
@@ -48,7 +50,10 @@ export const define = (command: Command, cli: Cli): void => {
     'logs brave-otter --service db',
     'logs brave-otter --tail 0 --json',
   )
-  command.addHelpText('after', '\nWith --follow, its own failures exit 125. An interrupt leaves the command running.')
+  command.addHelpText(
+    'after',
+    "\nWith --follow, its own failures exit 125, and so does a job that succeeded while another checkout or branch\nchanged the box's files. An interrupt leaves the command running.",
+  )
   act(command, async (flags, id = '') => {
     if (flags['follow'] && flags.json) throw usageError('--follow cannot be combined with --json')
     const options: JobOptions = { ...flags, ...readTransfer(flags, cli.io) }
@@ -67,7 +72,13 @@ export const define = (command: Command, cli: Cli): void => {
       (box) => finish(runningJob(cli, flags, box)),
       async (handle, access, signal) => finish(await stoppedJob(cli, flags, handle, access, signal)),
     )
-    await (flags['follow'] ? reading.catch(ownFailure) : reading)
+    const advised = reading.catch(async (error: unknown) => {
+      // The branch's box has no command, which may be in its box from before a rename.
+      if (id === thisTree && error instanceof CliError && error.exitCode === exitCodes.notFound)
+        error.message += await adviseFormerBox(holderOf(cli, await cli.session(flags), flags))
+      throw error
+    })
+    await (flags['follow'] ? advised.catch(ownFailure) : advised)
     if (toRelease) await releaseJob(cli, options, toRelease)
   })
 }
@@ -124,7 +135,7 @@ const reportState = (
   cli: Cli,
   flags: Flags,
   lease: LeaseView,
-  { program, job, state, isRunning, ended, filesReplaced }: DetachedResult,
+  { program, job, state, isRunning, ended, filesReplaced, isServer }: DetachedResult,
   whyLost: string,
 ): void => {
   if (filesReplaced) cli.warn(replacedWarning)
@@ -133,7 +144,8 @@ const reportState = (
   if (state === 'lost' && endsJob(flags)) throw new CliError(`${lost}. ${copyAdvice(lease.id)}${thenDelete(lease)}`)
   if (state === 'lost' && flags['follow']) throw new CliError(lost)
   if (state === 'lost') return cli.warn(lost)
-  if (flags['follow']) cli.exitCode = ended?.exitStatus ?? exitCodes.runFailed
+  const isDoubtful = filesReplaced && !isServer && ended?.exitStatus === 0
+  if (flags['follow']) cli.exitCode = ended && !isDoubtful ? ended.exitStatus : exitCodes.runFailed
   if (flags['quiet'] || flags.json) return
   if (!ended) return cli.say(`${name} is still running`)
   const left = isRunning ? ', but a process that it started is still running' : ''

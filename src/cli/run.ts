@@ -13,10 +13,11 @@ import type { Session } from '../leasing/session.ts'
 import { wakeIfExpired } from '../leasing/stopped.ts'
 import { fetchAdvice, reportEarlierEdits } from '../leasing/unreturned.ts'
 import type { Refused } from '../leasing/use.ts'
-import { withTreeName } from '../leasing/work-tree.ts'
+import { adviseFormerBox, formerBoxOf, withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { stopAdvice } from '../model/lease/stopped.ts'
+import { isTreeName, thisTree } from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { endUnusedLease, isUnsaved, leaveRunning, releaseOrKeep, reportSyncBack, type Run } from './leasing/after-run.ts'
 import { holderOf } from './leasing/box-context.ts'
@@ -156,7 +157,10 @@ const adviseAfterExpiry = async (holder: Holder, { id, sync }: RunOptions, error
 /** The id of the lease that has the reuse name. No box is created. */
 const wakeReused = async (holder: Holder, flags: Flags, intent: 'use' | 'reclaim'): Promise<string> => {
   const request = await withTreeName(holder, leaseRequest(flags, holder.settings))
-  const lease = await findReused(holder, request.reuse ?? '')
+  const lease = await findReused(holder, request.reuse ?? '').catch(async (error: unknown) => {
+    if (error instanceof CliError && flags['reuse'] === thisTree) error.message += await adviseFormerBox(holder)
+    throw error
+  })
   await wakeIfExpired(holder, lease, request, intent)
   return lease.id
 }
@@ -223,6 +227,9 @@ const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> =
   if (syncedBack.state !== 'saved') return exitCodes.runFailed
   // With other options or on another branch, a reuse name means another box than the one with the edits.
   const elsewhere = options.id === undefined && syncedBack.edits === 'saved' ? await reportEarlierEdits(handle.holder) : []
+  const isEmptyTreeFetch = options.id === undefined && syncedBack.changes === 0 && isTreeName(handle.lease.reuse ?? '')
+  const former = isEmptyTreeFetch ? await formerBoxOf(handle.holder).catch(() => null) : null
+  if (former) handle.holder.reporter.notice(former.text)
   if (elsewhere.length > 0 && syncedBack.changes === 0) return exitCodes.runFailed
   if (handle.lease.reuse === undefined && syncedBack.edits === 'saved')
     handle.holder.reporter.info(`the box still exists; delete it with ${stopAdvice(handle.lease)}`)

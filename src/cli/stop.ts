@@ -40,7 +40,7 @@ export const define = (command: Command, cli: Cli): void => {
   examples(command, 'stop brave-otter', 'stop .', 'stop lh_0123456789ab --wait-timeout 5m', 'stop brave-otter --retain', 'stop --mine')
   command.addHelpText(
     'after',
-    '\nExit codes:\n  1  the removal was closed, or the lease belongs to another installation\n  2  another repository has claimed the lease or, with --reuse or ".", its box is in use or has results to fetch;\n     with ".", also if it is kept or has a running or unread job\n  4  lease not found\n  5  the deletion was not verified in time\n  7  the deletion failed or is blocked',
+    '\nExit codes:\n  1  the removal was closed, or the lease belongs to another installation\n  2  another repository has claimed the lease or, with --reuse or ".", its box is in use or has results to fetch;\n     with ".", also if it is kept, has a running or unread job, or a job\'s files cannot be copied\n  4  lease not found\n  5  the deletion was not verified in time\n  7  the deletion failed or is blocked',
   )
   act(command, (flags, ...named) => stopLeases(cli, flags, named, stop))
 }

@@ -5,7 +5,7 @@ import { chooseEarlierBox, type EarlierBox, earlierDataText, emptyServicesText, 
 import type { LeaseView } from '../model/wire/index.ts'
 import { noteReported } from './clean-beside.ts'
 import type { Holder } from './holder.ts'
-import { myLiveLeases, myRecentLeases, reportNewVariant } from './work-tree.ts'
+import { formerBoxOf, myLiveLeases, myRecentLeases, reportNewVariant } from './work-tree.ts'
 
 /** The recent leases add those that are retained or deleted. */
 const findEarlierBox = async (holder: Holder, created: LeaseView): Promise<EarlierBox | undefined> => {
@@ -27,12 +27,22 @@ const reportEarlierData = async (holder: Holder, created: LeaseView): Promise<st
   return [earlier.id]
 }
 
+/** @returns the ids of the leases that it names */
+const reportFormerBox = async (holder: Holder): Promise<string[]> => {
+  const former = await formerBoxOf(holder)
+  if (!former) return []
+  await noteReported(holder, former.lease.id)
+  holder.reporter.notice(former.text)
+  return [former.lease.id]
+}
+
 /** Never throws, because a failed search must not lose the new lease. @returns the ids of the leases that it names */
 export const reportEarlierBoxes = async (holder: Holder, created: LeaseView, installs?: boolean): Promise<string[] | 'unknown'> => {
   try {
     const variants = await reportNewVariant(holder, created, installs)
     const withData = await reportEarlierData(holder, created)
-    return [...variants, ...withData]
+    const former = await reportFormerBox(holder)
+    return [...variants, ...withData, ...former]
   } catch (error) {
     const subject = created.services?.length ? emptyServicesText(created) : 'this work tree has a new box'
     holder.reporter.warn(`${subject}, and the search for earlier boxes failed: ${messageOf(error)}. See them with "leasehold list"`)

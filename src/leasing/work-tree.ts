@@ -1,14 +1,9 @@
 /** One box for each work tree: turns the reuse name `.` into a name of this checkout, branch and request. */
-import { existsSync, linkSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { invalidInput } from '../box/errors.ts'
 import { isGone } from '../box/lease/get.ts'
 import { currentBranch, gitIn } from '../box/transfer/git.ts'
 import type { LeaseRequest } from '../client/create.ts'
 import { ApiError } from '../client/errors.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
-import { hex } from '../lib/ids.ts'
-import { makeFolder } from '../lib/make-folder.ts'
 import {
   changedOptions,
   differingAspects,
@@ -23,35 +18,10 @@ import { stopAdvice } from '../model/lease/stopped.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isNewHint } from '../store/hints.ts'
 import { noteReported } from './clean-beside.ts'
+import { findFormerBox } from './former-box.ts'
 import type { Holder } from './holder.ts'
 import { isOverdue } from './mode.ts'
-
-/** Of several callers that create the id at once, the first link wins. */
-const computerId = (data: string): string => {
-  const file = join(data, 'work-tree-key')
-  if (existsSync(file)) return readFileSync(file, 'utf8')
-  const draft = `${file}.${hex(4)}`
-  makeFolder(data, 0o700)
-  writeFileSync(draft, hex(16), { mode: 0o600, flush: true })
-  try {
-    linkSync(draft, file)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
-  } finally {
-    rmSync(draft)
-  }
-  return readFileSync(file, 'utf8')
-}
-
-/** A work tree that is removed and added again must not inherit the box. Inodes are reused, so this adds a time that git sets only once. */
-const placeOf = ({ folder, settings }: Holder): string => {
-  const root = repositoryRoot(folder)
-  const git = statSync(join(root, '.git'), { throwIfNoEntry: false })
-  if (!git)
-    throw invalidInput(`the reuse name "." stands for a git work tree, and ${folder} is not in one. Change to a repository, or give a name`)
-  const created = git.isFile() ? git : statSync(join(root, '.git/description'), { throwIfNoEntry: false })
-  return JSON.stringify([computerId(settings.data.value), root, git.ino, created?.mtimeMs])
-}
+import { placeOf } from './place.ts'
 
 export interface TreeRequest extends LeaseRequest {
   /** With the reuse name `.`: whether each branch has its own box. Default: `branch`. */
@@ -141,6 +111,16 @@ const branchTest = async (holder: Holder): Promise<(lease: LeaseView) => boolean
 export const branchLeases = async (holder: Holder): Promise<LeaseView[]> =>
   (await myLiveLeases(holder.client)).filter(await branchTest(holder)).toSorted(byLastUse)
 
+/** The box that this work tree and branch had before the folder was moved or the branch renamed. */
+export const formerBoxOf = async (holder: Holder): ReturnType<typeof findFormerBox> =>
+  findFormerBox(holder, (await myLiveLeases(holder.client)).toSorted(byLastUse))
+
+/** Sentences to append to a message; empty if there is no former box. Never throws, so that the message is kept. */
+export const adviseFormerBox = async (holder: Holder): Promise<string> => {
+  const former = await formerBoxOf(holder).catch(() => null)
+  return former ? `. Note that ${former.text}` : ''
+}
+
 /**
  * Turns `.` into the id of the lease that this work tree and branch used last. Any other name is returned as it is.
  * @param orDeleted also accepts a lease whose box is gone
@@ -152,7 +132,8 @@ export const resolveThisTree = async (holder: Holder, name: string, { orDeleted 
   const last = (await myRecentLeases(holder)).find(await branchTest(holder))
   if (last && (orDeleted || !isGone(last))) return last.id
   const earlier = last ? `; its last lease is ${last.state}: see "leasehold explain ${last.id}"` : '; see "leasehold list"'
-  throw new ApiError(404, { error: 'not_found', message: `this work tree has no active lease on this branch${earlier}` })
+  const message = `this work tree has no active lease on this branch${earlier}${await adviseFormerBox(holder)}`
+  throw new ApiError(404, { error: 'not_found', message })
 }
 
 /** Like `resolveThisTree`, but for `.` adds every other box of the branch, including retained and held ones. */

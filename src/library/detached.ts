@@ -1,7 +1,8 @@
 /** The lease's detached command, as with `run --detach`, `logs` and `kill`. */
 import { outputReader, readExisting } from '../box/detached/follow.ts'
-import { recordEnd, replaceDetached, stopDetached } from '../box/detached/index.ts'
+import { recordEnd, stopDetached } from '../box/detached/index.ts'
 import { noteRead } from '../box/detached/record.ts'
+import { replaceDetached } from '../box/detached/replace.ts'
 import type { Box } from './api.ts'
 import { checkFlags, checkKeys, checkVariables, checkWords } from './checks.ts'
 import type { Use } from './use.ts'
@@ -14,7 +15,7 @@ export const detachedOf = (use: Use): Pick<Box, 'startDetached' | 'logs' | 'kill
     const start = { words: checkWords(command), variables: { ...use.variables, ...checkVariables(options.env) }, subfolder: use.subfolder }
     await use.call(options.signal, 'start_failed', async (signal) => {
       const ifRunning = options.replace ? 'replace' : 'fail'
-      await replaceDetached(use.context, use.connection, { ...start, purpose, ifRunning, signal })
+      await replaceDetached(use.context, use.connection, { ...start, purpose, ifRunning, isLibrary: true, signal })
       await use.handle.keepUntilTtl()
     })
   },

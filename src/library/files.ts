@@ -13,11 +13,9 @@ import { noteCopied } from '../box/tree/copied.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
 import { syncBack } from '../box/tree/return.ts'
 import { prepareTree } from '../leasing/run/prepare.ts'
-import { findYamlFile } from '../leasing/settings/config-file.ts'
-import { readRepoFile } from '../leasing/repo/file.ts'
+import { readDefaults } from '../leasing/repo/file.ts'
 import { installApproval, isApproved } from '../leasing/settings/approvals.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
-import type { RepoOptions } from '../model/repo/defaults.ts'
 import type { Abortable, Box, SyncOptions, SyncResult } from './api.ts'
 import { checkBytes, checkFlags, checkKeys, checkNumber, checkPath, checkSyncOptions, checkVariables } from './checks.ts'
 import { trackDownload } from './downloads.ts'
@@ -40,11 +38,6 @@ const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<C
 
 const byHand = `Use download() for the files that you need. Edits that a sync replaced are in the box's ${stateFolder}/replaced-*.tar`
 
-const readDefaults = async ({ context }: Use, folder: string): Promise<{ file: string | null; defaults: RepoOptions }> => {
-  const file = findYamlFile(repositoryRoot(folder), '.leasehold', (text) => context.reporter.warn(text))
-  return { file, defaults: file === null ? {} : (await readRepoFile(file)).defaults }
-}
-
 const sync = async (use: Use, given: string, options: SyncOptions): Promise<SyncResult> => {
   checkSyncOptions(options)
   const { connection } = use
@@ -53,7 +46,7 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<Sync
   const variables = checkVariables(options.env)
   const isLocal = isProcessBox(connection.access)
   return await use.call(options.signal, 'sync_failed', async (signal) => {
-    const { file, defaults } = await readDefaults(use, folder)
+    const { file, defaults } = await readDefaults(folder, (text) => use.context.reporter.warn(text))
     const install = options.install !== false && defaults.install
     if (file !== null && install && isLocal && !options.trust && !isApproved(use.io, installApproval(file, install)))
       throw new BoxError(
@@ -93,7 +86,10 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
       use.syncBackFailure = 'none'
     }
     return await use.call(options.signal, 'transfer_failed', async (signal) => {
-      const settings = own?.settings ?? { git: false, limitBytes: (await readDefaults(use, folder)).defaults.syncLimit }
+      const settings = own?.settings ?? {
+        git: false,
+        limitBytes: (await readDefaults(folder, (text) => use.context.reporter.warn(text))).defaults.syncLimit,
+      }
       const returned = await syncBack({ ...use.context, folder }, use.connection, {
         by: { kind: 'fetch', synced: own?.record, onRecorded },
         sync: settings,

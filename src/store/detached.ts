@@ -12,6 +12,8 @@ export interface DetachedNote {
   branch?: string
   /** Versions up to 0.9 did not record it. */
   role?: 'job' | 'server'
+  /** The box had a job before this command. Versions up to 0.10 did not record it. */
+  followsJob?: boolean
   /** The paths and patterns that `logs --download` saved after the job's end. */
   downloaded?: string[]
 }

@@ -8,6 +8,9 @@ export const backupsIn = (data: string): string => join(data, 'replaced')
 
 const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
 
+/** How long a copy that is made now is kept, for a message. */
+export const keptUntil = (): string => `for a week, until ${dayOf(Date.now() + weekMs)},`
+
 /** Only folders that `newBackupFolder` has named count. */
 export const expiredBackups = (backups: string): string[] => {
   const names = existsSync(backups) ? readdirSync(backups) : []

@@ -4,7 +4,9 @@ import { basename, dirname, join } from 'node:path'
 import { Transform } from 'node:stream'
 import fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
+import { openWorkTree } from '../modes/work-tree-world.ts'
 import { scratchFolder } from '../support/git.ts'
+import { withDocker } from '../support/services/docker-suite.ts'
 import { patience, until } from '../support/until.ts'
 import { filesIn, sh } from './boxes/checkout.ts'
 import { busyBox, localBox } from './boxes/local.ts'
@@ -349,4 +351,71 @@ it.each(syncSeeds)(
     const home = filesIn(folder)
     expect([rows.filter(([name, row]) => !home[name].split('\n').includes(row)), deleted.filter((name) => name in home)]).toEqual([[], []])
   },
+)
+
+const dayStep = fc.record({
+  action: fc.constantFrom('job', 'job', 'job', 'job', 'run', 'fetch', 'stop', 'stop', 'replace'),
+  /** A job writes its line to this file and to its output. */
+  path: fc.constantFrom('code', 'code', 'new', 'deep/new', 'ignored'),
+  isRead: fc.boolean(),
+  reboots: fc.constantFrom(false, false, false, true),
+})
+
+withDocker("a work tree's box", () =>
+  it.each(syncSeeds)(
+    'loses no unignored file or unread output of a job to a stop or a second job, except by --replace (seed %i)',
+    { timeout: 240_000 * patience },
+    async (seed) => {
+      const { cli, ok, home, json, docker, root, reboot } = await openWorkTree('direct')
+      home('echo ignored > .gitignore')
+      /** The lines that must be in the box, the checkout or `replaced`. A `row` is in a file, and `output` is unread. */
+      let owed = []
+      let box = null
+      const discard = (kind) => (owed = owed.filter((line) => !line.startsWith(kind)))
+      const read = async () => {
+        await ok('logs .')
+        discard('output')
+      }
+      const job = async ({ path: name, isRead }, at, flags = '') => {
+        const script = `mkdir -p deep; echo row-${at} >> ${name}; echo output-${at}`
+        let started = await cli(`run --detach${flags} -- ${script}`)
+        if (started.err.includes('because the job sh')) started = await ok('run --sync-back').then(() => cli(`run --detach -- ${script}`))
+        expect(started.status, started.err).toBe(0)
+        box = await json('status .')
+        await until(() => docker('exec', box.cloudID, 'cat', `/.leasehold-guard/tmp/${box.id}/status`).catch(() => ''), 'the job ends')
+        owed.push(`output-${at}`, ...(name === 'ignored' ? [] : [`row-${at}`]))
+        if (isRead) await read()
+      }
+      const stop = async () => {
+        const { status, err } = await cli('stop .')
+        if (status !== 0) {
+          expect(err).toContain('running or unread')
+          await read()
+          await ok('stop .')
+        }
+        box = null
+      }
+      const play = async (next, at) => {
+        if (next.action === 'job' || box === null) return job(next, at)
+        if (next.action === 'stop') return next.reboots ? reboot().then(stop) : stop()
+        if (next.action === 'fetch') return ok('run --sync-back')
+        if (next.action === 'run') return cli('run -- true')
+        const edited = await docker('exec', box.cloudID, 'sh', '-c', 'cat code new deep/new 2> /dev/null || :')
+        owed = owed.filter((line) => !edited.split('\n').includes(line))
+        discard('output')
+        return job(next, at, ' --replace')
+      }
+      const findLost = async () => {
+        const search = "grep -rhE '^(row|output)-[0-9]+$'"
+        const inBox = box ? await docker('exec', box.cloudID, 'sh', '-c', `${search} . /.leasehold-guard/tmp || :`) : ''
+        const found = `${inBox}\n${sh(root, `${search} a replaced || :`)}`.split('\n')
+        return owed.filter((line) => !found.includes(line))
+      }
+      const steps = [...fc.sample(dayStep, { seed, numRuns: 16, unbiased: true }), { action: 'stop', path: 'code' }]
+      for (const [at, next] of steps.entries()) {
+        await play(next, at)
+        expect(await findLost(), `step ${at}: ${JSON.stringify(next)}`).toEqual([])
+      }
+    },
+  ),
 )

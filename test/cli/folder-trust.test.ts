@@ -35,6 +35,19 @@ const sent = (coordinator) => coordinator.seen.map(({ authorization }) => author
 const portOf = (coordinator) => new URL(coordinator.url).port
 
 describe('without approval', () => {
+  it("advises LEASEHOLD_URL in CI, without the file's address, and the token then stays with that coordinator", async () => {
+    write(here, `url: ${named.url}`)
+    const inCi = { ...token, CI: 'true' }
+    const { status, err } = await run('list', inCi)
+    expect([status, err]).toEqual([2, expect.stringContaining('set LEASEHOLD_URL')])
+    expect([err.includes(named.url), err.includes('--config')]).toEqual([false, false])
+    expect((await run('list', { ...inCi, LEASEHOLD_URL: own.url })).status).toBe(0)
+    write(here, `url: ${named.url}\nproject: other`)
+    expect((await run('list', inCi)).err).toMatch(/LEASEHOLD_URL.*project.*--config leasehold\.yml.*never for untrusted pull requests/)
+    expect((await run('list', { ...inCi, LEASEHOLD_URL: own.url })).err).toMatch(/--config .*never for untrusted pull requests/)
+    expect(named.seen).toEqual([])
+  })
+
   it.each([
     ['url', () => write(here, `url: ${named.url}`)],
     ['url in leasehold.yaml', () => write('repository/leasehold.yaml', `url: ${named.url}`)],
@@ -199,7 +212,7 @@ describe('in a CI job', () => {
     write(here, `url: ${named.url}`)
     const { status, err } = await run('list', { ...token, CI: 'true' })
     expect([status, named.seen]).toEqual([2, []])
-    expect(err).toMatch(/sets these keys: url .*--config leasehold.yml/s)
+    expect(err).toMatch(/sets url, .*LEASEHOLD_URL/)
   })
 
   it('--trust sends it there', async () => {

@@ -26,7 +26,27 @@ it('names each new unignored file once, with the command that fetches it', async
   expect(await named('echo again > app/one; touch cache/y')).toBeUndefined()
   expect(await named('mkdir empty/deep; touch -t 200001010000 empty/deep/two; exit 1')).toBe('empty/deep/two')
   expect(await named('mv empty/deep/two empty/deep/three')).toBe('empty/deep/three')
-  expect(await said(':')).toMatch(/^synced[^\n]*\n$/)
+  expect(await named(':')).toBeUndefined()
+})
+
+it('repeats up to three names in later runs, until each file is home, ignored or deleted', async () => {
+  const repeated = (text) => /your checkout lacks: (.*)/.exec(text)?.[1]
+  expect(repeated(await said('touch a b c d e; mkdir out; touch out/x'))).toBeUndefined()
+  expect(repeated(await said(':'))).toBe('a, b, c and 2 more')
+  expect(repeated(await said('rm a'))).toBe('b, c, d and 1 more')
+  sh(home, 'touch b; echo c >> .gitignore')
+  const { said: detached, read } = await runner.detach(':')
+  await read(60)
+  expect(repeated(detached)).toBe('d, e')
+  expect(repeated(await said(':', { sync: { excludes: ['d'] } }))).toBe('e')
+  await runner.back('echo changed > e')
+  expect(await said('rm d')).not.toMatch(/lacks|only in/)
+})
+
+it('warns again of the files that version 0.10 has recorded', async () => {
+  await said('touch one')
+  sh(`${home}.data`, `echo '{"paths":["one"],"folders":[]}' > "$(find . -name unsent.json)"`)
+  expect(await named(':')).toBe('one')
 })
 
 it("advises a fetch that brings a generator's new file and its edit of a tracked one", async () => {

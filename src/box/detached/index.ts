@@ -4,7 +4,6 @@ import { messageOf } from '../../client/errors.ts'
 import { outputFolder } from '../../lib/docker/output-folder.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { hex } from '../../lib/ids.ts'
-import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import type { Purpose } from '../../model/repo/producing.ts'
 import { graceMs, runCommand } from '../command.ts'
 import type { Connection } from '../connection.ts'
@@ -13,7 +12,7 @@ import { BoxError, hasCode } from '../errors.ts'
 import { programName, recordRun } from '../lease/record-run.ts'
 import { firstLines, runScript, startScript as startInBox } from '../script.ts'
 import { isProcessBox } from '../transport.ts'
-import { isUnreadOnOtherBranch, noteRead, recordingStart, unreadCommand } from './record.ts'
+import { noteRead } from './record.ts'
 import { busyStatus, killScript, onceScript, readScript, startScript, unwritableStatus } from './scripts.ts'
 
 export interface DetachedCommand {
@@ -29,6 +28,8 @@ export interface DetachedCommand {
   purpose?: Purpose | undefined
   /** A sync has just left no edit in the box, so the previous job's files need no more protection. */
   isSynced?: boolean
+  /** The id of the only ended command whose output the start may delete, or `none`. Default: `any`. */
+  replaces?: string
   signal: AbortSignal
 }
 
@@ -42,7 +43,7 @@ export const placesOf = ({ access, lease }: Pick<Connection, 'access' | 'lease'>
   return [...places, access.kind === 'docker' ? `${outputFolder}/${lease.id}` : '']
 }
 
-const throwIfNoProgram = (status: number, why: string): void => {
+export const throwIfNoProgram = (status: number, why: string): void => {
   if (status === 126 || status === 127) throw new BoxError(status === 126 ? 'command_not_executable' : 'command_not_found', why)
 }
 
@@ -70,6 +71,7 @@ export const startDetached = async (connection: Connection, command: DetachedCom
     JSON.stringify(purpose),
     connection.access.kind === 'session' ? 'stay' : 'setsid',
     command.isSynced ? 'synced' : 'unsynced',
+    command.replaces ?? 'any',
   ]
   const line = ['/bin/sh', '-c', startScript, 'leasehold', ...placesOf(connection), ...settings, ...words]
   const { state, status, stderr, problem, failure } = await runCommand(connection, { words: line, variables, subfolder, input, signal })
@@ -108,8 +110,11 @@ export interface Detached {
   hasGap: boolean
   /** Some output could not be written in the box, as on a full disk. */
   hasDropped: boolean
-  /** Another checkout's sync has replaced files while the command ran. */
+  /** A sync of another checkout or branch has replaced files while the command ran. */
   filesReplaced: boolean
+  isServer: boolean
+  /** A client has seen its end. */
+  wasReported: boolean
   hasMore: boolean
   next: Position
 }
@@ -151,6 +156,8 @@ export const readDetached = async (connection: Connection, { signal, from, waitS
     hasGap,
     hasDropped: notes.includes('dropped'),
     filesReplaced: notes.includes('replaced'),
+    isServer: notes.includes('server'),
+    wasReported: notes.includes('reported'),
     hasMore,
     next: hasMore ? { segment: segment + 1, offset: 0 } : { segment, offset: (hasGap ? 0 : (from?.offset ?? 0)) + output.length },
   }
@@ -174,7 +181,7 @@ export const recordEnd = async (
  * Sends SIGTERM to the command's process group and the rest of its session, and SIGKILL after the grace period.
  * @returns whether anything was running. @throws BoxError kill_failed unless they are verified gone
  */
-const killDetached = async (connection: Connection, purpose: 'replace' | 'stop', signal: AbortSignal): Promise<boolean> => {
+export const killDetached = async (connection: Connection, purpose: 'replace' | 'stop', signal: AbortSignal): Promise<boolean> => {
   const shell = { ...connection.shell(signal), folder: null, silenceMs: 2 * graceMs + silenceMs }
   try {
     return (await runScript(shell, killScript, [...placesOf(connection), String(graceMs / 1000), purpose])) === 'killed'
@@ -194,56 +201,4 @@ export const stopDetached = async (
   const detached = await readDetached(connection, { signal })
   if (killed && detached) noteRead(context, connection.lease, detached)
   return { killed, detached }
-}
-
-/** @throws BoxError command_not_found, command_not_executable. Any other problem is left for the start to report. */
-const requireProgram = async (connection: Connection, command: DetachedCommand): Promise<void> => {
-  const { variables = {}, subfolder = '', signal } = command
-  const words = ['/bin/sh', '-c', lookUpCommand, 'leasehold', ...command.words.slice(0, 1)]
-  const { status, stderr } = await runCommand(connection, { words, variables, subfolder, input: '', signal })
-  signal.throwIfAborted()
-  throwIfNoProgram(status, firstLines(stderr) || `exit status ${status}`)
-}
-
-/** A start deletes the previous command's output. @throws BoxError detached_running if that is another branch's, and still unread */
-const checkUnread = async (context: BoxContext, { lease }: Connection, previous: Detached | null): Promise<void> => {
-  if (previous === null || previous.isRunning || unreadCommand(context, lease) !== previous.id) return
-  const name = previous.job ?? previous.program
-  if (!(await isUnreadOnOtherBranch(context, lease))) return context.reporter.info(`replacing the unread output of ${name}`)
-  const why = `lease ${lease.id} has the unread output of ${name}, which another branch started`
-  throw new BoxError('detached_running', `${why}. Read it with "leasehold logs ${lease.slug}", or add --replace`, { why })
-}
-
-const mostReplacements = 5
-
-/** `startDetached`, after recording how the lease's previous command ended, because the start deletes its status. */
-export const replaceDetached = async (
-  context: BoxContext,
-  connection: Connection,
-  command: DetachedCommand & { ifRunning: 'fail' | 'replace'; isNew?: boolean },
-): Promise<void> => {
-  const { signal, ifRunning, isNew } = command
-  const start = (): Promise<void> =>
-    recordingStart(context, connection.lease, command.purpose?.role ?? 'job', (id) => startDetached(connection, command, id))
-  if (isNew) return start()
-  // A mistyped program must not stop the running command.
-  if (ifRunning === 'replace') await requireProgram(connection, command)
-  for (let tries = 1; ; tries += 1) {
-    if (ifRunning === 'replace' && (await killDetached(connection, 'replace', signal)))
-      context.reporter.info('stopped the previous detached command')
-    const previous = await readDetached(connection, { signal }).catch(async (error: unknown) => {
-      // The start reports a box that cannot be read, but it would also delete another branch's unread output.
-      if (ifRunning === 'fail' && (await isUnreadOnOtherBranch(context, connection.lease)))
-        throw new BoxError('start_failed', `the command was not started, because the previous one cannot be read: ${messageOf(error)}`)
-      return null
-    })
-    await recordEnd(context, connection, previous, signal)
-    if (ifRunning === 'fail') await checkUnread(context, connection, previous)
-    try {
-      return await start()
-    } catch (error) {
-      // Another client has started a command meanwhile.
-      if (!hasCode(error, 'detached_running') || ifRunning === 'fail' || tries === mostReplacements) throw error
-    }
-  }
 }

@@ -11,6 +11,11 @@ import { currentBranch } from '../transfer/git.ts'
 
 const recordOf = ({ claims }: BoxContext, { id }: LeaseView): DetachedRecord => detachedRecord(claims.privateFiles(id).folder)
 
+const showsJob = (note: DetachedNote | null): boolean => note !== null && (note.role !== 'server' || note.followsJob === true)
+
+/** Whether this data folder has ever started a detached command other than a server in the box. */
+export const hasHadJob = (context: BoxContext, lease: LeaseView): boolean => showsJob(recordOf(context, lease).read())
+
 /** Records the command before `start` runs it, because the client may die or lose its connection after the command has started. */
 export const recordingStart = async (
   context: BoxContext,
@@ -24,6 +29,7 @@ export const recordingStart = async (
   if (isSharedByBranches(lease.reuse ?? '')) note.branch = await currentBranch(context).catch(() => '')
   const record = recordOf(context, lease)
   const earlier = record.read()
+  if (showsJob(earlier)) note.followsJob = true
   record.write(note)
   try {
     await start(note.id)
@@ -60,10 +66,10 @@ export const downloadsOf = (context: BoxContext, lease: LeaseView, id: string): 
   return note?.id === id ? note.downloaded : undefined
 }
 
-/** The id of the command that was started from this data folder, unless its end has been shown. */
-export const unreadCommand = (context: BoxContext, lease: LeaseView): string | undefined => {
+/** For a command of another data folder, only the box knows whether a client has seen its end. */
+export const isUnread = (context: BoxContext, lease: LeaseView, { id, wasReported }: { id: string; wasReported: boolean }): boolean => {
   const note = recordOf(context, lease).read()
-  return note?.state === 'unread' ? note.id : undefined
+  return note?.id === id ? note.state === 'unread' : !wasReported
 }
 
 /** In a box that all branches share: whether another branch than the caller's has started a command that is still unread. */

@@ -15,13 +15,14 @@ export const busyStatus = 75
 export const unwritableStatus = 73
 
 /**
- * Arguments: the places, the lines for `about` and `purpose`, `setsid` or `stay`, `synced` or `unsynced`, the command. Stdin reaches the command through a pipe, never a
- * file. The previous command's processes get a second to end. Its output writer may add a file during the deletion, which is then repeated.
+ * Arguments: the places, the lines for `about` and `purpose`, `setsid` or `stay`, `synced` or `unsynced`, the id of the command that may be
+ * replaced or `any`, and the command. Stdin reaches the command through a pipe, never a file.
+ * The previous command's processes get a second to end. Its output writer may add a file during the deletion, which is then repeated.
  * A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
  */
 export const startScript = `${locate}
-_lh_about=$1 _lh_purpose=$2 _lh_session=$3 _lh_tree=$4
-shift 4
+_lh_about=$1 _lh_purpose=$2 _lh_session=$3 _lh_tree=$4 _lh_replaced=$5
+shift 5
 ${lookUpCommand}
 _lh_input=$(cat; echo .)
 ${turnFunctions}
@@ -34,6 +35,7 @@ job_keeps_running || exit
 echo "running \${job:-$program} $(($(date +%s) - began))" >&2
 true
 ) || exit ${busyStatus}
+[ "$_lh_replaced" = any ] || [ ! -s "$_lh_job/about" ] || { read -r _lh_id _lh_name < "$_lh_job/about"; [ "$_lh_id" = "$_lh_replaced" ]; } || exit ${busyStatus}
 [ "$_lh_tree" = unsynced ] && _lh_find_uncollected || _lh_name=''
 _lh_delete_job() { rm -rf \${_lh_stored:+"$_lh_stored"} "$_lh_place"; }
 _lh_make_job() {
@@ -75,6 +77,9 @@ if _lh_alive; then state='running 0 0'; else state='lost 0 0'; fi
 notes=-
 [ ! -e dropped ] || notes=dropped
 [ ! -e replaced ] || notes=$notes,replaced
+[ ! -e reported ] || notes=$notes,reported
+{ read -r purpose < purpose; } 2> /dev/null
+case $purpose in '{"role":"server"'*) notes=$notes,server ;; esac
 [ -z "$_lh_pid" ] || [ "$_lh_then" = "$_lh_boot" ] || notes=$notes,restarted
 [ ! -s status ] || state="ended $(cat status)"
 [ "$state" != 'running 0 0' ] && ! job_keeps_running || notes=$notes,running

@@ -6,7 +6,7 @@ import { BoxError } from '../errors.ts'
 import { withStoppedFolder } from '../stopped-copy.ts'
 import { type Detached, placesOf } from './index.ts'
 
-export type DetachedResult = Omit<Detached, 'hasMore' | 'next'>
+export type DetachedResult = Omit<Detached, 'hasMore' | 'next' | 'wasReported'>
 
 /** `folder`: as recorded at the command's start. */
 export type StoppedResult = DetachedResult & { folder: string }
@@ -35,6 +35,7 @@ const readFolder = (folder: string, mayRun: boolean): StoppedResult | null => {
     hasGap: !has('out.0'),
     hasDropped: has('dropped'),
     filesReplaced: has('replaced'),
+    isServer: textOf('purpose').startsWith('{"role":"server"'),
   }
 }
 

@@ -1,10 +1,57 @@
-/** Keeps a secret that someone forgot to ignore from being synced to another computer. Only a file's name is checked. */
+/** Keeps a secret that someone forgot to ignore from being synced to another computer. */
+import { readFileSync } from 'node:fs'
+import { join, posix } from 'node:path'
 import { someOf } from '../../lib/counted.ts'
 import { invalidSync } from '../errors.ts'
+import type { LocalFile } from './local-file.ts'
 
-const secretName = /(^|\/)(\.env(\.local|\.[^/]+\.local|\.production)?|id_(rsa|ecdsa|ed25519))$/
+const secretName = /^(\.env|\.envrc|\.env\..+\.local|id_(rsa|ecdsa|ed25519))$/
+/** With one of these parts, a name like `.env.*` is that of a template or of source code. */
+const harmlessParts = new Set(['example', 'sample', 'template', 'dist', 'ts'])
 
-export const hasSecretName = (path: string): boolean => secretName.test(path)
+const hasSecretName = (name: string): boolean =>
+  secretName.test(name) || (name.startsWith('.env.') && !name.split(/[._-]/).some((part) => harmlessParts.has(part)))
+
+/** A value that starts with `$` names a variable. */
+const npmToken = /(?<![a-z])_(authToken|auth|password)["']?[ \t]*=[ \t]*["']?[^\s"'$]/i
+const privateKey = /-----BEGIN [A-Z\d ]*PRIVATE KEY/
+
+/** What makes a file of this name a secret. No file of another name is opened. */
+const secretContentOf = (name: string): RegExp | undefined => {
+  if (name === '.npmrc') return npmToken
+  return /\.(pem|key)$/.test(name) ? privateKey : undefined
+}
+
+export const mayBeSecret = (path: string): boolean =>
+  hasSecretName(posix.basename(path)) || secretContentOf(posix.basename(path)) !== undefined
+
+/** A larger file is no key, but perhaps a presentation. */
+const mostSecretBytes = 10e6
+
+/** An unreadable file counts as a match. Without its NULs, UTF-16 reads like ASCII. */
+const contains = (file: string, pattern: RegExp): boolean => {
+  try {
+    return pattern.test(readFileSync(file, 'latin1').replaceAll('\0', ''))
+  } catch {
+    return true
+  }
+}
+
+export interface SecretSuspects {
+  root: string
+  files: ReadonlyMap<string, LocalFile>
+  /** Those of the files that are untracked, and may be secrets by their name. */
+  suspects: string[]
+}
+
+/** It opens files, so call it only for a box on another computer. */
+export const findSecrets = ({ root, files, suspects }: SecretSuspects): string[] =>
+  suspects.filter((path) => {
+    const name = posix.basename(path)
+    const pattern = secretContentOf(name)
+    if (hasSecretName(name) || pattern === undefined) return true
+    return (files.get(path)?.size ?? 0) <= mostSecretBytes && contains(join(root, path), pattern)
+  })
 
 /** The box of any other provider is never on this computer. A Docker box is if its Engine is on a Unix socket. */
 export const mayBeLocal = (provider: string): boolean => provider === 'process' || provider === 'docker'
@@ -16,8 +63,9 @@ const adviceFor = (paths: readonly string[], transfer: string): string => {
 
 const withFlags = 'pass variables with --env-from, or a file with "leasehold cp"'
 
-/** @param paths the untracked, unignored files that have a secret's name. @throws BoxError invalid_input unless there are none */
-export const refuseSecrets = (paths: readonly string[]): void => {
+/** @throws BoxError invalid_input if the tree has an untracked secret */
+export const refuseSecrets = (tree: SecretSuspects): void => {
+  const paths = findSecrets(tree)
   if (paths.length === 0) return
   throw invalidSync(`would send the untracked ${someOf(paths)}, which may contain secrets, to another computer. `, {
     flags: adviceFor(paths, withFlags),

@@ -46,7 +46,7 @@ export const readSyncTree = async (
 
 /**
  * Checks a sync before a box exists. Its `.git` is built only to be measured.
- * @param expectedProvider asked only if the tree has secrets. Without an answer, the sync itself refuses them
+ * @param expectedProvider asked only if the tree may have secrets. Without an answer, the sync itself refuses them
  * @returns the tree, if a sync can send it as it is. @throws BoxError invalid_input
  */
 export const checkSync = async (
@@ -58,8 +58,8 @@ export const checkSync = async (
   const gitFolder = options.git ? mkdtempSync(join(tmpdir(), 'leasehold-git-')) : null
   try {
     const tree = await readSyncTree(place, options, gitFolder, 'measure')
-    const provider = tree.secrets.length === 0 ? undefined : await expectedProvider?.()
-    if (provider !== undefined && !mayBeLocal(provider)) refuseSecrets(tree.secrets)
+    const provider = tree.suspects.length === 0 ? undefined : await expectedProvider?.()
+    if (provider !== undefined && !mayBeLocal(provider)) refuseSecrets(tree)
     return options.git || options.back ? undefined : { tree, beganAt, endedAt: Date.now() }
   } finally {
     if (gitFolder !== null) rmSync(gitFolder, { recursive: true })

@@ -7,7 +7,7 @@ import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
 import { type Git, gitIn, withoutRepository } from './git.ts'
 import { type LocalFile, localFile } from './local-file.ts'
-import { hasSecretName } from './secrets.ts'
+import { mayBeSecret } from './secrets.ts'
 import { readTracked, type TreeCache } from './tree-cache.ts'
 
 export interface WorkTree {
@@ -22,8 +22,8 @@ export interface WorkTree {
   excludes: readonly string[]
   /** Tracked paths that are not checked out. */
   absent: { sparse: string[]; submodules: string[] }
-  /** Those of the files that are untracked and have a secret's name. */
-  secrets: string[]
+  /** Those of the files that are untracked and may be secrets by their name. */
+  suspects: string[]
 }
 
 export const sourceOf = ({ root, files }: WorkTree, path: string): string => files.get(path)?.source ?? `${root}/${path}`
@@ -72,7 +72,7 @@ const listFiles = async (tree: WorkTree, below: string, env: Environment, { only
       // Git still lists the tracked files of a folder that was replaced by a link.
       if (!isChildOf(path, parent)) parent = parentOf(path)
       const stat = isFolder(parent) ? statOf(path) : undefined
-      if (line.startsWith('?') && stat?.isFile() && hasSecretName(path)) tree.secrets.push(path)
+      if (line.startsWith('?') && stat?.isFile() && mayBeSecret(path)) tree.suspects.push(path)
       if (stat?.isFile() || stat?.isSymbolicLink()) tree.files.set(path, localFile(stat, nowMs))
       else if (stat === undefined && path.includes('\uFFFD'))
         throw invalidSync(`cannot send ${path}: its name is not UTF-8. Rename or ignore it`)
@@ -135,7 +135,7 @@ export const readWorkTree = async (
     environment,
     excludes,
     absent: { sparse: [], submodules: [] },
-    secrets: [],
+    suspects: [],
   }
   const cache = cacheFile && index ? { file: resolve(cacheFile), index: resolve(realpathSync.native(folder), index) } : undefined
   await listFiles(tree, '', environment, { cache })
@@ -145,7 +145,7 @@ export const readWorkTree = async (
 
 /** Reads a work tree again, without a size limit. @param only some of its files and folders. Their nested repositories are read whole */
 export const rereadWorkTree = async ({ root, environment, excludes }: WorkTree, only?: readonly string[]): Promise<WorkTree> => {
-  const tree: WorkTree = { root, prefix: '', files: new Map(), environment, excludes, absent: { sparse: [], submodules: [] }, secrets: [] }
+  const tree: WorkTree = { root, prefix: '', files: new Map(), environment, excludes, absent: { sparse: [], submodules: [] }, suspects: [] }
   const outermostRepository = (path: string): string | undefined =>
     path === '' ? undefined : (outermostRepository(parentOf(path)) ?? (existsSync(join(root, path, '.git')) ? path : undefined))
   await listFiles(tree, '', environment, { only: only?.map((path) => outermostRepository(path) ?? path) })

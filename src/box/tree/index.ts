@@ -21,7 +21,7 @@ import { isProcessBox } from '../transport.ts'
 import { parseHistory } from './box-list.ts'
 import { findIgnoredEnvFiles, ignoredEnvText } from './ignored-env.ts'
 import { recordInstall } from './installed.ts'
-import { reportNewFiles } from './new-files.ts'
+import { repeatNewFiles, reportNewFiles } from './new-files.ts'
 import { checkoutFolder, pairingOf } from './pairing.ts'
 import type { SyncRecord } from './record.ts'
 import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
@@ -81,6 +81,8 @@ export interface Tree {
   returning?: { by: OwnRun; entry: UnsavedEdits } | undefined
   /** Call it between the run's command and `release`. Never rejects. @param downloads paths and patterns to leave out */
   nameNewFiles?(downloads: readonly string[], signal: AbortSignal): Promise<void>
+  /** For a run that does not wait for its command. Never rejects. */
+  repeatNewFiles?(): Promise<void>
   /**
    * Never rejects, and can be called again.
    * @param endWord from the end of the run's command. If it shows that no sync has followed, the box's answer is not awaited
@@ -123,7 +125,7 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
     if (run?.kind === 'returning' && options.earlierEdits === 'return') await returnEarlierEdits(context, connection, { sync, signal, run })
     const readTree = async (): Promise<WorkTree> => {
       const tree = takeCheckedTree(sync, pairing.record) ?? (await readSyncTree(context, sync, ownFolder))
-      if (!connection.shell(signal).isLocal) refuseSecrets(tree.secrets)
+      if (!connection.shell(signal).isLocal) refuseSecrets(tree)
       return tree
     }
     const needsHint = options.hintsAtEnvFile && !existsSync(pairing.record)
@@ -264,6 +266,8 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
       watchable,
       returning,
       nameNewFiles,
+      repeatNewFiles: () =>
+        repeatNewFiles(pairing, synced.tree).catch((error: unknown) => pairing.warn(`could not check for new files: ${messageOf(error)}`)),
       release,
       abandon,
     }

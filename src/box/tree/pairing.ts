@@ -1,5 +1,5 @@
 /** Where this machine keeps what it knows about the tree of a lease's box. */
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import { hex } from '../../lib/ids.ts'
@@ -34,6 +34,10 @@ const recordFiles = (context: BoxContext, lease: Pick<LeaseView, 'id'>, root: st
   record: recordIn(checkoutFolder(context, lease, root)),
   earlierRecord: context.claims.privateFiles(lease.id).synced,
 })
+
+/** Whether the caller's checkout has synced to the box. */
+export const hasSynced = (context: BoxContext, lease: Pick<LeaseView, 'id'>): boolean =>
+  existsSync(recordFiles(context, lease, repositoryRoot(context.folder)).record)
 
 export const pairingOf = (context: BoxContext, connection: Connection, isUnused = false): Pairing => {
   const { lease } = connection

@@ -23,6 +23,8 @@ export interface SavedFiles {
   /** A sentence that names the folder and the files without a copy. */
   text: string
   missing: string[]
+  /** Names those, each with the cause. */
+  missingText: string
   /** Those of `missing` that did not fit into the limit. */
   tooLarge: string[]
 }
@@ -46,6 +48,7 @@ export const saveFiles = async (
   const missing = [...files.keys()].filter((path) => !hashes.has(path))
   const tooLarge = missing.filter((path) => !fitting.has(path))
   const names = someOf(missing.map((path) => `${path} (${whyNot(path)})`))
-  if (missing.length > 0 && hashes.size === 0) return { text: `No copy was saved of ${names}`, missing, tooLarge }
-  return { text: `A copy is saved for a week in ${folder}${missing.length === 0 ? '' : `, except of ${names}`}`, missing, tooLarge }
+  const uncopied = { missing, missingText: names, tooLarge }
+  if (missing.length > 0 && hashes.size === 0) return { ...uncopied, text: `No copy was saved of ${names}` }
+  return { ...uncopied, text: `A copy is saved for a week in ${folder}${missing.length === 0 ? '' : `, except of ${names}`}` }
 }

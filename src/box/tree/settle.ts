@@ -72,7 +72,7 @@ const copyResults = async (
   { session, pairing }: Turn,
   created: Created['files'],
   replaced: Replaced,
-): Promise<Omit<SavedFiles, 'text'>> => {
+): Promise<Pick<SavedFiles, 'missing' | 'tooLarge'>> => {
   const { edited, deleted, archive } = replaced
   const names = [...edited, ...deleted.map((path) => `${path} (deleted)`), ...created.keys()]
   if (names.length === 0) return { missing: [], tooLarge: [] }

@@ -9,7 +9,7 @@ import { localHash } from './changes.ts'
 import type { BoxSurvey, Steps } from './plan.ts'
 import { findProduced, findWorkers } from './producers.ts'
 import type { Pairing, Turn } from './turn.ts'
-import { collectIfDownloaded, findUncollected, uncollectedText } from './uncollected.ts'
+import { collectIfEnded, findUncollected, uncollectedText } from './uncollected.ts'
 
 export interface Spared {
   steps: Steps
@@ -100,7 +100,7 @@ export const spareFiles = async (turn: Turn, found: BoxSurvey, planned: Steps): 
   const { steps, files, warnings } = spared
   const paths = await findUncollected(turn, found, steps)
   if (paths.length === 0) {
-    if (files.size === 0) await collectIfDownloaded(turn)
+    if (files.size === 0) await collectIfEnded(turn)
     return spared
   }
   const text = await uncollectedText(turn, paths, steps)

@@ -40,11 +40,10 @@ export const findUncollected = async (turn: Turn, { tree, imageFiles }: BoxSurve
   return [...edited, ...deleted].filter((path) => !imageFiles.has(path) && !isCopied(path)).concat(commits)
 }
 
-/** A `logs --download` cannot change a stopped box, so the next whole sync that finds no other edit records the collection. */
-export const collectIfDownloaded = async (turn: Turn): Promise<void> => {
-  const { session, pairing } = turn
-  const { job, uncollected } = await session.facts
-  if (job && uncollected && !pairing.partial && pairing.downloadsOf?.(job.id)) await markCollected(turn)
+/** For a sync that no edit stops and that skips no file. A partial one has not seen all the edits. */
+export const collectIfEnded = async (turn: Turn): Promise<void> => {
+  const { uncollected } = await turn.session.facts
+  if (uncollected?.isRunning === false && !turn.pairing.partial) await markCollected(turn)
 }
 
 const mostDownloads = 5

@@ -8,7 +8,7 @@ import { foldersOf, isCovered } from '../../model/repo/sync.ts'
 import { affectsWholeTree, filesOverLimit, needsOtherBox } from '../../model/repo/watch.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
-import { skippedSecretsText } from '../transfer/secrets.ts'
+import { findSecrets, skippedSecretsText } from '../transfer/secrets.ts'
 import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import { byteSize, rereadWorkTree, type WorkTree } from '../transfer/work-tree.ts'
 import { readHead } from '../tree/head.ts'
@@ -120,8 +120,9 @@ export const openSender = (context: BoxContext, connection: Connection, options:
     for (const path of unnamed) named.add(path)
     return changed.filter((path) => !large.has(path))
   }
-  const skipSecrets = ({ secrets }: WorkTree, changed: string[]): string[] => {
-    if (secrets.length === 0 || connection.shell(signal).isLocal) return changed
+  const skipSecrets = (tree: WorkTree, changed: string[]): string[] => {
+    if (tree.suspects.length === 0 || connection.shell(signal).isLocal) return changed
+    const secrets = findSecrets(tree)
     const unnamed = secrets.filter((path) => !named.has(path))
     if (unnamed.length > 0) pairing.warn(skippedSecretsText(unnamed))
     for (const path of unnamed) named.add(path)

@@ -70,9 +70,16 @@ const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOn
 const stopThisTree = async (cli: Cli, flags: Flags, stopOne: StopOne): Promise<void> => {
   const session = await cli.session(flags)
   const holder = holderOf(cli, session, flags)
-  const { lease } = await attachLease(holder, thisTree)
+  const inSession = { ...cli, session: () => Promise.resolve(session) }
+  const handle = await attachLease(holderOf(cli, session, { ...flags, quiet: true }), thisTree)
+  const { lease } = handle
   await requireStoppable(holder, lease, 'stop_tree', flags['retain'] ? 'retain' : 'delete')
-  await stopOne({ ...cli, session: () => Promise.resolve(session) }, { ...flags, reuse: thisTree }, lease.id)
+  if (!flags['retain']) {
+    await (await import('./save-job.ts')).saveJobFiles(inSession, flags, handle)
+    // Another job may have started during the copy.
+    await requireStoppable(holder, lease, 'stop_tree', 'delete')
+  }
+  await stopOne(inSession, { ...flags, reuse: thisTree }, lease.id)
   // This is only a reminder, so it must not fail the stop.
   const others = await otherBoxesText(holder, lease).catch(() => null)
   if (others !== null) cli.say(others)

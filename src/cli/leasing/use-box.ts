@@ -46,7 +46,7 @@ export const noDetachedCommand = ({ id, slug }: LeaseView): never => {
 }
 
 /** An expired direct cloud machine cannot be renewed, but has its files until a cleanup deletes it. */
-const awaitsCleanup = ({ holder, lease }: LeaseHandle, now: number): boolean =>
+export const awaitsCleanup = ({ holder, lease }: LeaseHandle, now: number): boolean =>
   Boolean(holder.direct) && !keepsFiles(lease) && !hasEnded(lease) && !lease.keep && Date.parse(lease.expiresAt) <= now
 
 export interface UsedBox {

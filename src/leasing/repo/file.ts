@@ -1,10 +1,11 @@
 /** Reads a repository's `.leasehold.yml`, which is not trusted. */
 import { statSync } from 'node:fs'
+import { repositoryRoot } from '../../lib/git-root.ts'
 import { isMapping } from '../../lib/mapping.ts'
 import { nearest } from '../../lib/nearest.ts'
 import type { RepoOptions } from '../../model/repo/defaults.ts'
 import { settingNames } from '../../model/settings/config.ts'
-import { readYamlFile } from '../settings/config-file.ts'
+import { findYamlFile, readYamlFile } from '../settings/config-file.ts'
 import { invalidInput } from '../../box/errors.ts'
 import { messageOf } from '../../client/errors.ts'
 import { defaultKeys, jobKeyForms, jobKeys, jobName } from './keys.ts'
@@ -64,4 +65,13 @@ export const readRepoFile = async (file: string): Promise<RepoFile> => {
   const defaults = readOptions(rest, [], defaultKeys)
   if (jobs !== null && !isMapping(jobs)) return refuse(['jobs'], 'jobs: expected a mapping of names to jobs')
   return { defaults, jobs: new Map(Object.entries(jobs ?? {}).map(readJob)) }
+}
+
+/** Of the repository that contains the folder. */
+export const readDefaults = async (
+  folder: string,
+  warn: (text: string) => void,
+): Promise<{ file: string | null; defaults: RepoOptions }> => {
+  const file = findYamlFile(repositoryRoot(folder), '.leasehold', warn)
+  return { file, defaults: file === null ? {} : (await readRepoFile(file)).defaults }
 }

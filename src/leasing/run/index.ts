@@ -1,5 +1,5 @@
 /** One command in a lease's box, step by step. The lease is renewed throughout, and what becomes of it is the caller's decision. */
-import { replaceDetached } from '../../box/detached/index.ts'
+import { replaceDetached } from '../../box/detached/replace.ts'
 import { hasCode } from '../../box/errors.ts'
 import { restoreIdleTimeout } from '../../box/idle-timeout.ts'
 import { programName, recordRun } from '../../box/lease/record-run.ts'
@@ -74,6 +74,7 @@ export const detachInBox = async (
   const { use } = acquired
   const starting = use.call(options.signal, async (signal): Promise<Detached> => {
     const { subfolder, variables, tree } = await prepare(handle, use.connection, { ...options, signal })
+    await tree?.repeatNewFiles?.()
     const isSynced = tree?.record?.spared.length === 0
     try {
       await replaceDetached(holder, use.connection, { ...options, isNew: handle.isOwn, isSynced, subfolder, variables, signal })

@@ -45,6 +45,9 @@ export interface Question {
   ignoreFlag: string
 }
 
+/** A flag in a CI job also trusts every later commit's file. */
+export const trustAdvice = (trustFlag: string): string => `pass ${trustFlag} if you trust the file, but never for untrusted pull requests`
+
 /** Returns once the user has approved. @throws a usage error otherwise */
 export const askApproval = async (
   { io, warnOnce }: Prompter,
@@ -53,7 +56,7 @@ export const askApproval = async (
 ): Promise<void> => {
   if (!io.ask)
     throw invalidInput(
-      `${request}. That needs approval: run this once in a terminal, or pass ${trustFlag} if you trust the file; ${ignoreFlag} ignores it`,
+      `${request}. That needs approval: run this once in a terminal, or ${trustAdvice(trustFlag)}; ${ignoreFlag} ignores it`,
     )
   const answer = await io.ask(`${printable(request)}.\nAllow that until these entries change? [y/N] `)
   if (!/^y(es)?$/i.test(answer.trim())) throw invalidInput(`not approved, so nothing was run; ${ignoreFlag} ignores the file`)

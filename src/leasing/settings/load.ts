@@ -6,7 +6,7 @@ import { definitions } from '../../model/settings/definitions.ts'
 import { switchOf } from '../../model/settings/sweep.ts'
 import { folderFileUse, keysFromFile, trustOf } from '../../model/settings/trust.ts'
 import { findYamlFile, readConfigFile, type ConfigFile } from './config-file.ts'
-import { askApproval, isApproved, recordApproval, type Approval, type Prompter } from './approvals.ts'
+import { askApproval, isApproved, recordApproval, trustAdvice, type Approval, type Prompter } from './approvals.ts'
 import { invalidInput } from '../../box/errors.ts'
 import type { Surroundings } from '../caller.ts'
 import { readLogin } from './login-file.ts'
@@ -90,6 +90,12 @@ const withKeys = (own: Settings, wanted: Settings, keys: readonly SettingName[])
   ...Object.fromEntries(keys.map((name) => [name, wanted[name]])),
 })
 
+/** It leaves out the file's address, which may be an attacker's. @param others the other keys that need approval */
+const urlAdviceForCi = (path: string, others: readonly SettingName[], trustFlag: string): string => {
+  const advice = `${path} sets url, which needs approval. In CI, set LEASEHOLD_URL to your coordinator's address, so that no commit can send the token elsewhere`
+  return others.length === 0 ? advice : `${advice}. The file also sets ${others.join(', ')}: for that, ${trustAdvice(trustFlag)}`
+}
+
 const chooseSettings = async (caller: Prompter, { config, direct, ...flags }: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
   const { io } = caller
   const named = config ?? (io.environment['LEASEHOLD_CONFIG'] || undefined)
@@ -111,7 +117,7 @@ const chooseSettings = async (caller: Prompter, { config, direct, ...flags }: Se
   // An approval covers the names of the packages, but not their code.
   if (keysFromFile(wanted).includes('providerPackages'))
     throw invalidInput(
-      `${wanted.providerPackages.origin}: providerPackages runs code, so it is not read from the working directory. If you trust the file, pass ${trustFlag}`,
+      `${wanted.providerPackages.origin}: providerPackages runs code, so it is not read from the working directory. If you trust the file, pass ${trustFlag}, but never for untrusted pull requests`,
     )
   if (unapproved === 'use') return wanted
   const approval = approvalOf(path, file, io)
@@ -125,6 +131,8 @@ const chooseSettings = async (caller: Prompter, { config, direct, ...flags }: Se
   const use = folderFileUse({ wanted: asked, own, chosen: chosenKeys(wanted, own, io.folder) })
   if (use.kind === 'use') return withKeys(own, wanted, use.keys)
   if (unapproved === 'ignore') return own
+  const otherKeys = use.keys.filter((name) => name !== 'url')
+  if (isCi(io.environment) && !io.ask && use.keys.includes('url')) throw invalidInput(urlAdviceForCi(path, otherKeys, trustFlag))
   const { settings, keys } = approvable(file, io)
   const request = `${path} sets these keys: ${keys.map((name) => describe(name, settings)).join(', ')}`
   const { ask: _, ...withoutTerminal } = io
