@@ -63,7 +63,7 @@ const partlyRelease = [
   'test/cli/{checkouts,return}-model.test.ts',
   'test/modes/develop.test.ts',
   'test/modes/{deleters,lost-client}.test.ts',
-  'test/cli/{any-name,long-job,running-job}.test.ts',
+  'test/cli/{any-name,job-work,long-job,running-job}.test.ts',
   'test/house/readme.test.ts',
   'test/prune/oracle.test.ts',
   'test/deploy/files.test.ts',
