@@ -12,6 +12,9 @@ import type { Cli, Flags } from '../support/cli.ts'
 import { CliError, messageOf, usageError } from '../support/errors.ts'
 import { awaitsCleanup, useBox } from './use-box.ts'
 
+/** The box has booted long ago, so one that does not answer is probably dead. */
+const connectMs = 30_000
+
 /** @returns undefined after an interrupt */
 const enterAndSave = async (cli: Cli, flags: Flags, handle: LeaseHandle, limitBytes: number): Promise<SavedWork | undefined> => {
   const { holder, lease } = handle
@@ -32,7 +35,7 @@ export const saveJobFiles = async (cli: Cli, flags: Flags, handle: LeaseHandle):
   // An invalid file must not keep the user from deleting a box.
   const file = await readDefaults(holder.folder, () => {}).catch(() => null)
   const limitBytes = file?.defaults.syncLimit ?? defaultLimitBytes
-  const saving = enterAndSave(cli, { ...flags, quiet: true }, handle, limitBytes)
+  const saving = enterAndSave(cli, { ...flags, quiet: true, connectTimeout: connectMs }, handle, limitBytes)
   const saved = await cli
     .waiting(flags, "Copying the job's files", saving)
     .catch((error: unknown): SavedWork => ({ text: null, problem: messageOf(error), bytes: 0 }))
