@@ -29,7 +29,7 @@ export const mayApply = (actor: Actor, approve: string | undefined): void => {
     forbid('an approver can only sync a specific plan: pass its hash in "approve", or use a token with the role operator or admin')
 }
 
-/** Only a role that may apply a plan sees the values of its environment variables and arguments. */
+/** Only a role that may apply a plan sees the values of all its changed fields. */
 export const seesValues = ({ role }: Actor): boolean => role === 'approver' || role === 'operator' || role === 'admin'
 
 export const mayLetPass = (actor: Actor): void => {

@@ -98,7 +98,9 @@ describe('the routes of applications', () => {
     const commit = async (value: string) => {
       const environment = { HOOK: `https://hooks.example.test/${value}\nsecond line ${value}`, [`ONLY_${value.length}`]: value }
       const app = { image: `app:${value.length}`, environment, entrypoint: ['db', value], command: [`-p${value}`] }
-      const services = { app: { ...app, healthcheck: { test: ['CMD', 'ping', `-p${value}`] } } }
+      const labels = { hook: value }
+      const labelled = { labels, deploy: { labels, replicas: value.length }, logging: { driver: 'splunk', options: labels } }
+      const services = { app: { ...app, ...labelled, healthcheck: { test: ['CMD', 'ping', `-p${value}`] } } }
       scratch.repository('repo').commit({ 'web.yml': JSON.stringify({ services }) })
       await controller.later(200_000)
     }
@@ -118,6 +120,8 @@ describe('the routes of applications', () => {
       const seen = await seenBy(role, diff, ...others)
       expect(seen).not.toContain('planted')
       for (const line of ['Env.HOOK: *** -> ***', 'Env.ONLY_12: (absent) -> ***', 'Args: *** -> ***', 'Image: app:7 -> app:12'])
+        expect(seen).toContain(line)
+      for (const line of ['Labels.hook: *** -> ***', 'LogDriver.Options.hook: *** -> ***', 'Mode.Replicas: 7 -> 12'])
         expect(seen).toContain(line)
       expect((await refused('POST', '/v1/prune/plans', {}, await bench.token(role, null, `other-${role}`))).status).toBe(403)
     }

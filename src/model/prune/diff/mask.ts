@@ -1,4 +1,4 @@
-/** Hides the values of environment variables and arguments in a diff. They may be secrets that no rule recognizes. */
+/** Hides the values in a diff, except those of listed fields. Any other may be a secret that no rule recognizes. */
 import type { Change } from './changes.ts'
 import { changeLine } from './plan-text.ts'
 
@@ -7,18 +7,29 @@ interface Release {
   text: string
 }
 
-const privateField = /^(Env(\.|$)|(Command|Args|Healthcheck\.Test)$)/
+const publicFields: ReadonlySet<string> = new Set([
+  'Image',
+  'Mode',
+  'EndpointSpec',
+  'Resources',
+  'Placement',
+  'UpdateConfig',
+  'RollbackConfig',
+  'RestartPolicy',
+])
+
+const isPrivate = (field: string): boolean => !publicFields.has(field.split('.', 1)[0] ?? '')
 
 const maskChange = (change: Change): Change => {
   const { field, from, to } = change
-  return privateField.test(field) ? { field, from: from === null ? null : '***', to: to === null ? null : '***' } : change
+  return isPrivate(field) ? { field, from: from === null ? null : '***', to: to === null ? null : '***' } : change
 }
 
 /** A value may span lines, and contain the line of another change, so whole changes are replaced, the longest first. */
 const maskText = (text: string, releases: readonly Release[]): string => {
   const changes = releases.flatMap(({ entries }) => entries.flatMap((entry) => entry.changes))
   return changes
-    .filter(({ field }) => privateField.test(field))
+    .filter(({ field }) => isPrivate(field))
     .toSorted((a, b) => changeLine(b).length - changeLine(a).length)
     .reduce((masked, change) => masked.replaceAll(`${changeLine(change)}\n`, () => `${changeLine(maskChange(change))}\n`), text)
 }
