@@ -1,6 +1,6 @@
 /** Reads the files of one release from its tree, and decrypts those that may be encrypted. Each failure adds a fault. */
 import { decodeText } from '../lib/decode-text.ts'
-import { parseEnvFile, type EnvLine } from '../model/prune/compose/env-file.ts'
+import { envFileWarnings, parseEnvFile, type EnvLine } from '../model/prune/compose/env-file.ts'
 import { isSopsFile, sopsFormat } from '../model/prune/compose/sops.ts'
 import { isMap, type Document, type Json } from '../model/prune/document.ts'
 import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts'
@@ -125,6 +125,7 @@ export const readEnvFile = async (from: Reading, name: string, spot: Spot): Prom
     from.faults.push(faultAt({ file: path, line: parsed.line, column: 1 }, parsed.message, parsed.fix ?? 'Write one NAME=value per line'))
     return []
   }
+  for (const { line, message, fix } of envFileWarnings(text)) from.warnings.push(faultAt({ file: path, line, column: 1 }, message, fix))
   if (encrypted === null) return parsed.lines
   const stored = parseEnvFile(encrypted)
   const before = new Map(stored.ok ? stored.lines.map((one) => [one.name, one.value]) : [])

@@ -127,6 +127,18 @@ describe('swarm validate', () => {
     expect(await validate('--file', 'no.yaml')).toMatchObject({ status: 2, out: 'no.yaml:1:1: file not found\nno.yaml: 1 error\n' })
   })
 
+  it.each(['\n', '\r\n'])('names the lines of an env file whose quotes or comment reach the container (%j)', async (end) => {
+    const lines = ['DSN="https://hunter22"', 'PORT=8080 # hunter22', '# A="x"', 'COLOR=#fff', 'JSON={"a": "b"}', "NAME='hunter22'", '']
+    put({
+      'r.yaml': 'releases:\n- {name: web, compose: [c.yml]}\n',
+      'c.yml': 'services: {web: {image: x, env_file: e}}\n',
+      e: lines.join(end),
+    })
+    const { out, err, status } = await validate('--file', 'r.yaml')
+    const warned = [...(out + err).matchAll(/\be:(\d+):1: .*with its (\w+)/g)].map(([, line, kept]) => `${line} ${kept}`)
+    expect([status, warned, (out + err).includes('hunter22')]).toEqual([0, ['1 quotes', '2 comment', '6 quotes'], false])
+  })
+
   it('shows no value of a secret or a variable in any error', async () => {
     put({
       'r.yaml': 'releases:\n- {name: web, compose: [c.yml], values: [v.yml]}\n',

@@ -9,10 +9,22 @@ export interface EnvLine {
 
 export type EnvFileResult = { ok: true; lines: EnvLine[] } | { ok: false; line: number; message: string; fix?: string }
 
-/** Errors never quote a value. A lone CR ends a line only in a file without LF; otherwise it is part of the value, as in Docker. */
+/** A lone CR ends a line only in a file without LF; otherwise it is part of the value, as in Docker. */
+const linesOf = (text: string): string[] => text.split(text.includes('\n') ? /\r?\n/ : '\r')
+
+/** The lines with quotes or a trailing comment, which Compose would remove and Swarm does not. No message quotes a value. */
+export const envFileWarnings = (text: string): { line: number; message: string; fix: string }[] =>
+  linesOf(text).flatMap((raw, index) => {
+    const value = /^\s*[^#\s][^=]*=(.*)$/s.exec(raw)?.[1] ?? ''
+    const kept = [...(/^\s*(["']).*\1\s*(?:#.*)?$/s.test(value) ? ['quotes'] : []), ...(/\s#/.test(value) ? ['comment'] : [])].join(' and ')
+    if (kept === '') return []
+    return [{ line: index + 1, message: `the container gets this value with its ${kept}`, fix: `Remove the ${kept} unless that is meant` }]
+  })
+
+/** Errors never quote a value. */
 export const parseEnvFile = (text: string): EnvFileResult => {
   const lines: EnvLine[] = []
-  for (const [index, raw] of text.split(text.includes('\n') ? /\r?\n/ : '\r').entries()) {
+  for (const [index, raw] of linesOf(text).entries()) {
     const line = raw.trimStart()
     const isComment = line.startsWith('#')
     if (isComment ? line.includes('\0') : isMisdecoded(line))
