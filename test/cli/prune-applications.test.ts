@@ -181,6 +181,21 @@ describe('the commands of applications', () => {
     })
   })
 
+  it('let CI wait for its own commit with plan --check and status --check', async () => {
+    const checks = async () => [(await prune('plan', '--check', 'edge')).status, (await prune('status', '--check', 'edge')).status]
+    await controller.round()
+    scratch.repository('repo').commit({ 'web.yml': compose('app:5') })
+    controller.clock.ms += 1
+    expect(await checks()).toEqual([3, 0])
+    fake.tasks.set('web_app', [{ state: 'starting' }])
+    await prune('apply', 'edge', '--no-wait')
+    await controller.round()
+    expect(await checks()).toEqual([0, 3])
+    fake.tasks.clear()
+    await controller.later(180_000)
+    expect(await checks()).toEqual([0, 0])
+  })
+
   it('show why an application is degraded', async () => {
     fake.tasks.set('web_app', [{ state: 'failed', error: 'exit 7' }])
     await controller.later(180_000)

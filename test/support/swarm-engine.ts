@@ -66,6 +66,8 @@ export class FakeSwarm {
   ingress = true
   /** The digest of each image that can be looked up. */
   registry = new Map<string, string>()
+  /** The platforms of every image that can be looked up. */
+  platforms: { architecture: string; os: string }[] = []
   /** Answers for the volumes and containers of the manager's own node. */
   local: EngineCalls | null = null
   /** ms: what the Swarm's clock says. */
@@ -161,7 +163,7 @@ export class FakeSwarm {
     if (path === '/tasks') return { status: 200, body: [...this.#tasks(), ...this.leftTasks] }
     const digest =
       place === 'distribution' ? this.registry.get(decodeURIComponent(path.slice('/distribution/'.length, -'/json'.length))) : undefined
-    if (digest !== undefined) return { status: 200, body: { Descriptor: { digest } } }
+    if (digest !== undefined) return { status: 200, body: { Descriptor: { digest }, Platforms: this.platforms } }
     if (kind === undefined) throw new EngineSaysNo(404, 'page not found')
     if (method === 'GET' && which === undefined) {
       const shown = [...this.#objects.values()]

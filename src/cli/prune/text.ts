@@ -32,11 +32,12 @@ const healthText = ({ health, releases }: ApplicationView): string => {
   return health === 'degraded' || degraded.length === 0 ? health : `${health} (${degraded.join(', ')} degraded)`
 }
 
-/** An adoption needs an approval by hash, which only the plan gives. */
-const waitingText = ({ name, releases }: ApplicationView): string =>
-  releases.some(({ actions }) => actions['adopt'] !== undefined)
-    ? `waiting for approval of an adoption: run the command that "leasehold swarm plan ${name}" prints`
-    : `waiting for "leasehold swarm apply ${name}"`
+/** An adoption and an empty start need an approval by hash, which only the plan gives. Automated sync asks for nothing else. */
+const waitingText = ({ name, releases, policy }: ApplicationView): string => {
+  const adopts = releases.some(({ actions }) => actions['adopt'] !== undefined)
+  if (!adopts && !policy.automated) return `waiting for "leasehold swarm apply ${name}"`
+  return `waiting for approval of ${adopts ? 'an adoption' : 'an empty start'}: run the command that "leasehold swarm plan ${name}" prints`
+}
 
 /** The most important note on an application. Warnings come last. */
 const firstWord = (one: ApplicationView): string | null => {

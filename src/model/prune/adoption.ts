@@ -36,7 +36,8 @@ export const labelsFor = (kind: SwarmKind, wanted: Labels, live: JsonMap): Label
 }
 
 export const adoptionNotes = {
-  secret: 'its content was not compared with git and stays as it is; pruning it needs a separate approval',
+  secret: 'its content stays as it is, and the apply warns if git has another; pruning it needs a separate approval',
+  otherSecret: "its content differs from git's and was kept; to deploy git's content, give the secret another name",
   volume: 'where it already exists, it keeps its data, and pruning it needs a separate approval',
 }
 

@@ -86,7 +86,7 @@ export interface SyncQuestion {
   repairable: boolean
   /** A service is broken in a way that a manual apply may repair, or is not bound yet. */
   broken: boolean
-  /** A service would get an empty volume in place of its named one. */
+  /** A service would start on an empty volume in place of its data, which needs an approval by hash. */
   empties?: boolean
   /** The plan takes over existing objects, which needs an approval by hash. */
   adopts?: boolean
@@ -103,6 +103,8 @@ export type SyncDecision =
   | { kind: 'unknown' }
   | { kind: 'changed' }
   | { kind: 'wait-for-person' }
+  /** The request does not approve the plan. */
+  | { kind: 'starts-empty' }
   | { kind: 'refused'; why: readonly string[] }
   | { kind: 'barred'; why: string }
   | { kind: 'apply' }
@@ -119,6 +121,7 @@ export const decideSync = (ask: SyncQuestion): SyncDecision => {
   if (ask.refusals.length > 0 && (wanted || ask.requested !== null)) return { kind: 'refused', why: ask.refusals }
   if (!wanted) return { kind: 'nothing' }
   if ((!ask.automated || ask.adopts || ask.empties) && ask.requested === null) return { kind: 'wait-for-person' }
+  if (ask.empties && ask.requested?.approve === null) return { kind: 'starts-empty' }
   if (ask.adopts && ask.requested?.approve === null) return { kind: 'refused', why: [needsApproval] }
   return ask.barred === null ? { kind: 'apply' } : { kind: 'barred', why: ask.barred }
 }

@@ -142,7 +142,7 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[],
 }
 
 /** Swarm gives no code for the cause. A host port becomes free when its task stops, so that wait is part of a rollout. */
-const fitsNoNode = ({ state, desiredState, message }: LiveTask): boolean =>
+export const fitsNoNode = ({ state, desiredState, message }: LiveTask): boolean =>
   state === 'pending' && desiredState === 'running' && message.includes('no suitable node') && !message.includes('host-mode port')
 
 const unplacedText = ({ Spec }: LiveObject, { message }: LiveTask): string => {

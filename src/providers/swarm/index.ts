@@ -73,6 +73,11 @@ export interface SwarmService extends SwarmObject<NamedSpec> {
   ports: { Protocol?: string; PublishedPort?: number; PublishMode?: string }[]
 }
 
+export interface ImageDigest {
+  digest: string
+  platforms: { architecture: string; os: string }[]
+}
+
 export interface Swarm {
   info: (context: CallContext) => Promise<InfoOutcome>
   configs: ChangingObjects<FileSpec>
@@ -85,8 +90,8 @@ export interface Swarm {
   tasks(wanted: { service?: string; label?: { key: string; value: string } }, context: CallContext): Promise<ListOutcome<SwarmTask>>
   /** What a task printed, with the Engine's frame headers between its lines. */
   taskLog(id: string, context: CallContext): Promise<InspectOutcome<string>>
-  /** Has the manager ask the image's registry for its digest. */
-  imageDigest(image: string, context: RegistryContext): Promise<Exclude<InspectOutcome<string>, { kind: 'absent' }>>
+  /** Has the manager ask the image's registry for its digest and platforms. */
+  imageDigest(image: string, context: RegistryContext): Promise<Exclude<InspectOutcome<ImageDigest>, { kind: 'absent' }>>
   /** The manager's own Engine, for what belongs to its node. */
   engine: EngineCalls
 }
@@ -244,7 +249,9 @@ export const createSwarm = (engine: EngineCalls): Swarm => {
         const path = `/distribution/${image.split('/').map(segment).join('/')}/json`
         const { body } = await engine.call({ method: 'GET', path, registryAuth, signal })
         const digest = text(rawOf(rawOf(body)['Descriptor'])['digest'])
-        if (/^sha256:[a-f0-9]{64}$/.test(digest)) return { kind: 'present', object: digest }
+        const offered = (rawOf(body)['Platforms'] ?? []) as Raw[]
+        const platforms = offered.map(({ architecture, os }) => ({ architecture: text(architecture), os: text(os) }))
+        if (/^sha256:[a-f0-9]{64}$/.test(digest)) return { kind: 'present', object: { digest, platforms } }
         return { kind: 'unknown', error: 'the Docker Engine returned no SHA-256 digest' }
       } catch (error) {
         return { kind: 'unknown', error: failureOf(error).text }

@@ -142,3 +142,6 @@ export const presentIn = (objects: Observed): NamedObject[] => {
     ...names('secret', objects.secrets, (one) => nameIn(one.Spec)),
   ]
 }
+
+/** Only the tasks show which services run, which updates are stalled, and where the data is. */
+export const unlistedTasksText = ({ why }: { why: string }): string => `the tasks could not be listed, so nothing was applied: ${why}`

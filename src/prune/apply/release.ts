@@ -16,9 +16,9 @@ import { deployRecorded } from '../records/deploy.ts'
 import { confirmSwarm, type RecordsContext, type WriteFailure } from '../records/write.ts'
 import { createPlacer, type Binder } from './bind.ts'
 import { plannedClaims } from './claims.ts'
-import { createImages, type Images } from './images.ts'
+import { createImages, type Images, type PinnedImage } from './images.ts'
 import type { Logins } from '../../lib/docker/logins.ts'
-import { observe, presentIn, recordsIn } from './observe.ts'
+import { observe, presentIn, recordsIn, unlistedTasksText } from './observe.ts'
 import { goneClaims, isRecorded, situationOf, type Situation } from './situation.ts'
 import { whyRefused } from './why-refused.ts'
 import { writeObjects, type ReleaseNotes } from './write-objects.ts'
@@ -43,7 +43,7 @@ export interface ApplyInput {
   /** Registry credentials. If absent, no registry is consulted and tags are not resolved. */
   logins?: Logins | undefined
   /** The images that this sync has already resolved, each with its digest. */
-  pinned?: Map<string, string> | undefined
+  pinned?: Map<string, PinnedImage> | undefined
   /** The services to update because their tag resolves to another digest. */
   pull?: readonly string[]
   /** Those that yield their ports to a successor. */
@@ -93,6 +93,7 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   const observation = await observe(context.swarm, context.signal)
   const read = recordsIn(observation, context.clusterId, context.trustedKeys)
   if (read.kind === 'unknown') return read
+  if (!observation.tasks.ok) return { kind: 'unknown', error: unlistedTasksText(observation.tasks) }
   const confirmed = await confirmSwarm(context)
   if (confirmed.kind !== 'done') return confirmed
   const { clusterId, controllerId, signer } = context

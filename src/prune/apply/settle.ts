@@ -2,7 +2,7 @@
 import { tasksByService } from '../../model/prune/diff/by-release.ts'
 import { rolloutOf } from '../../model/prune/rollout/index.ts'
 import { monitorMs } from '../../model/prune/rollout/history.ts'
-import type { RolloutHistory, RolloutInput, RolloutRelease } from '../../model/prune/rollout/types.ts'
+import type { RolloutHistory, RolloutInput, RolloutRelease, WaveExcuse } from '../../model/prune/rollout/types.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 import { observeNetworks, observeServices } from './observe.ts'
 
@@ -13,6 +13,8 @@ export interface Waiting {
   pause(ms: number): Promise<void>
   signal: AbortSignal
   timeoutMs: number
+  /** The commit that ends the wait, or null. Missing: a push interrupts nothing. */
+  newerCommit?: ((seen: Awaited<ReturnType<typeof observeServices>>) => Promise<string | null>) | undefined
 }
 
 export type Settled =
@@ -20,6 +22,7 @@ export type Settled =
   /** `failed`: waiting longer cannot help. */
   | { kind: 'timed-out' | 'failed'; why: string }
   | { kind: 'cancelled' }
+  | { kind: 'superseded'; commit: string }
 
 const pollEveryMs = 1000
 
@@ -29,6 +32,7 @@ export const settle = async (
   waiting: Waiting,
   releases: readonly RolloutRelease[],
   earlier: RolloutHistory,
+  excuses?: WaveExcuse,
 ): Promise<Settled> => {
   const end = waiting.now() + waiting.timeoutMs
   const latest = end + Math.max(0, ...releases.flatMap((one) => one.services.map(monitorMs)))
@@ -49,7 +53,7 @@ export const settle = async (
       services,
       tasksOf: tasksByService(seen.tasks),
       networkName,
-      before: { step: 'wave' },
+      before: { step: 'wave', excuses },
       history,
       now,
     })
@@ -57,6 +61,8 @@ export const settle = async (
     // A later barrier may ask about releases that this one does not.
     history = { ...history, services: { ...history.services, ...check.history.services } }
     if (why === null) return { kind: 'worked', history }
+    const commit = (await waiting.newerCommit?.(seen)) ?? null
+    if (commit !== null) return { kind: 'superseded', commit }
     if (check.stuck) return { kind: 'failed', why }
     if (now >= end && (steadyAt ?? Infinity) > latest) return { kind: 'timed-out', why }
     await waiting.pause(pollEveryMs)

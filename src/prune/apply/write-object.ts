@@ -3,7 +3,7 @@
  * anything is concluded, so each step can be repeated after a crash. Unmanaged objects are never changed.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { labelsFor } from '../../model/prune/adoption.ts'
+import { adoptionNotes, labelsFor } from '../../model/prune/adoption.ts'
 import { serviceChanges, wasRolledBack } from '../../model/prune/diff/compare.ts'
 import type { ListedKind, PlanEntry } from '../../model/prune/diff/plan.ts'
 import { nameIn, type LiveObject } from '../../model/prune/diff/observed.ts'
@@ -99,8 +99,11 @@ export const makeObject = async (target: Target, spec: NamedSpec | FileSpec, reg
   return failed(made.kind === 'uncertain' ? `failed to create ${kind} ${name}: ${made.error}` : `${kind} ${name}: ${made.why}`)
 }
 
-/** Updates the labels of a config or secret. The label with the digest of its content is kept as it is. */
-export const relabelObject = async (target: Target, entry: PlanEntry, labels: Labels): Promise<ObjectOutcome> => {
+/**
+ * Updates the labels of a config or secret. The label with the digest of its content is kept as it is.
+ * @param data git's content, to compare with. Swarm rejects an update with other content, and the live content then stays
+ */
+export const relabelObject = async (target: Target, entry: PlanEntry, labels: Labels, data?: string): Promise<ObjectOutcome> => {
   const { context, kind, name } = target
   if (kind !== 'config' && kind !== 'secret') return failed(`the labels of a ${kind} cannot be updated`)
   const id = entry.id ?? ''
@@ -112,10 +115,15 @@ export const relabelObject = async (target: Target, entry: PlanEntry, labels: La
   if (sameLabels(now.object.labels, wanted)) return done(id, null)
   if (!context.ownsLease()) return { kind: 'lost' }
   // Conditional on the version that the plan saw.
-  const updated = await context.swarm[places[kind]].update(id, entry.version ?? 0, { Name: name, Labels: wanted }, context)
-  if (updated.kind === 'updated') return done(id, 'updated')
+  const update = (more: { Data?: string }): Promise<UpdateOutcome> =>
+    context.swarm[places[kind]].update(id, entry.version ?? 0, { Name: name, Labels: wanted, ...more }, context)
+  const first = await update(data === undefined ? {} : { Data: data })
+  const differs = data !== undefined && first.kind === 'rejected'
+  const updated = differs ? await update({}) : first
+  const notes = warned(target, differs ? [adoptionNotes.otherSecret] : [])
+  if (updated.kind === 'updated') return done(id, 'updated', notes)
   const after = await context.swarm[places[kind]].inspect(id, context)
-  if (after.kind === 'present' && sameLabels(after.object.labels, wanted)) return done(id, 'updated')
+  if (after.kind === 'present' && sameLabels(after.object.labels, wanted)) return done(id, 'updated', notes)
   return failed(`failed to update the labels of ${kind} ${name}: ${updateText(updated)}`)
 }
 
@@ -179,7 +187,7 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
       if (matches(seen)) return done(id, null, notes)
       if (wasRolledBack(seen) && update.wasPushed(seen)) return { kind: 'rolled-back', id, notes }
     }
-    const { spec, registryAuth } = await update.images.request(update.spec, {
+    const { spec, registryAuth } = await update.images.request(update.spec, update.node, {
       spec: seen.Spec,
       refresh: update.repair?.cause === 'pull',
       earlier: update.earlierImage,

@@ -71,7 +71,8 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
     if (entry.action === 'create')
       return kind === 'service' ? createService(writing, target, make() as JsonMap) : makeObject(target, make())
     if (!isWriting(entry)) return { kind: 'failed', error: `cannot apply ${kind} ${name}: ${entry.why ?? entry.action}` }
-    return kind === 'service' ? changeService(writing, target, entry, make() as JsonMap) : relabelObject(target, entry, labels)
+    if (kind === 'service') return changeService(writing, target, entry, make() as JsonMap)
+    return relabelObject(target, entry, labels, kind === 'secret' && entry.action === 'adopt' ? (make() as FileSpec).Data : undefined)
   }
   const live = situation.swarm.services
   const { order } = orderByPorts(
@@ -116,7 +117,7 @@ const createService = async ({ images, placer }: Writing, target: Target, declar
   const placement = await placer.place(declared, undefined)
   // The plan could not know where this apply would start the other services.
   if (placement.refusal !== undefined) return { kind: 'failed', error: placement.refusal.text }
-  const { spec, registryAuth } = await images.request(declared as NamedSpec)
+  const { spec, registryAuth } = await images.request(declared as NamedSpec, placement.node)
   const outcome = await makeObject(target, asWritten(spec as JsonMap, declared, placement.node) as NamedSpec, registryAuth)
   if (outcome.kind === 'done') await placer.written({ ID: outcome.id, Spec: declared }, placement)
   return outcome

@@ -41,8 +41,9 @@ export const declarationsOf = ({ entries, swarms, appSet, followed, unloaded }: 
   }
 }
 
-/** A running reconciliation sets the next due time when it ends, so this waits for it. */
+/** A running reconciliation sets the next due time when it ends, so this waits for it. One that waits for a wave polls git at once. */
 export const dueAtOnce = (entry: Entry): void => {
+  entry.isPollDue = true
   const due = (): void => void (entry.dueAt = Math.min(entry.dueAt, entry.shown.plannedAt ?? 0))
   if (entry.running === null) due()
   else void entry.running.then(due)

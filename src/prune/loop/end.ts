@@ -19,9 +19,15 @@ export interface End {
   prunesFirstAt?: string
 }
 
-export const waitingEnd = (why: readonly string[], application: string): End => ({
+export const applyStep = (application: string): string => `to deploy the commit as it is, run "leasehold swarm apply ${application}"`
+
+export const approvalStep = (application: string): string =>
+  `an empty start needs an approved plan: run "leasehold swarm plan ${application}", then "leasehold swarm apply ${application} --approve HASH"`
+
+/** @param why the causes, and then the next step */
+export const waitingEnd = (why: readonly string[]): End => ({
   outcome: 'refused',
-  text: `the sync is waiting: ${why.join('; ')}; to deploy the commit as it is, run "leasehold swarm apply ${application}"`,
+  text: `the sync is waiting: ${why.join('; ')}`,
   failed: false,
   waits: true,
 })
@@ -40,5 +46,9 @@ export const outcomeEnd = (outcome: WavesOutcome): End => {
       return { outcome: 'failed', text: [...outcome.summary, outcome.error].join('; '), failed: true }
     case 'hurried':
       return { outcome: 'failed', text: 'superseded by a newer request while queued', failed: false, held: true, again: true }
+    case 'superseded': {
+      const text = [...outcome.summary, `superseded by commit ${outcome.commit.slice(0, 12)}, which automated sync plans next`].join('; ')
+      return { outcome: 'failed', text, failed: false, again: true }
+    }
   }
 }

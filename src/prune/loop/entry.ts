@@ -69,6 +69,12 @@ export interface Entry {
   request: string | null
   /** The last request that had to be deferred. It does not wake the application again. */
   deferredRequest: string | null
+  /** The last request that ended. A tick may have read it from its row just before that, and it must not run again. */
+  endedRequest: string | null
+  /** Git may have a commit that the running reconciliation has not fetched. */
+  isPollDue: boolean
+  /** The images that automated sync waits for. */
+  missingImages: readonly string[]
   /** The commit whose apply waits for dropped objects to be deleted (`pruneFirst`); null if there is none. */
   prunesFirstAt: string | null
   /** The `refusalCauses` of the plan in `shown`; empty until this process has planned. */
@@ -145,6 +151,9 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
     running: null,
     request: row?.request ?? null,
     deferredRequest: null,
+    endedRequest: null,
+    isPollDue: false,
+    missingImages: [],
     prunesFirstAt: null,
     refusalCauses: [],
     newer: null,

@@ -258,6 +258,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
 
   const begin = (entry: Entry): void => {
     entry.hurry = new AbortController()
+    entry.isPollDue = false
     const pass = background(
       `the reconciliation of ${entry.application.name} failed unexpectedly`,
       reconcile(reconcileContext, entry),

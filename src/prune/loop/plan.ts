@@ -3,6 +3,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import { oldControllerWarning } from '../../model/prune/adoption.ts'
 import type { Application } from '../../model/prune/app-set.ts'
 import { driftOfAll, syncOf, type Drift, type Health, type Note, type Sync } from '../../model/prune/application.ts'
+import { nameIn } from '../../model/prune/diff/observed.ts'
 import { networksToCreate } from '../../model/prune/diff/plan.ts'
 import { applicationPlanHash } from '../../model/prune/diff/plan-hash.ts'
 import { planText } from '../../model/prune/diff/plan-text.ts'
@@ -12,6 +13,7 @@ import { faultLine } from '../../model/prune/fault.ts'
 import { healthReason, worst } from '../../model/prune/health.ts'
 import { newPitfalls } from '../../model/prune/pitfalls.ts'
 import { contested, type DeclaredRelease } from '../../model/prune/places.ts'
+import { unlabelledMigrationWarnings } from '../../model/prune/rollout/migrations.ts'
 import { volumeRefusals, type VolumeOwners } from '../../model/prune/swarm/allow.ts'
 import type { DroppedServices, Refusal } from '../../model/prune/swarm/dropped.ts'
 import type { VolumeLocations } from '../../model/prune/swarm/placement.ts'
@@ -20,6 +22,7 @@ import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published
 import { subnetRefusals } from '../../model/prune/swarm/subnets.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { withVersions } from '../../model/prune/swarm/versions.ts'
+import { renamedReleaseTexts } from '../../model/prune/sweep/renamed.ts'
 import type { Obstacles } from '../../store/obstacles.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
 import type { Signer } from '../records/keys.ts'
@@ -33,7 +36,7 @@ import type { Rendered } from './render.ts'
 import type { PlanView, ReleasePlanView, ReleaseView } from './service.ts'
 import { checkWriters, type WriterInput, type WriterReport, type WriterScope } from './writers.ts'
 
-export interface PlannedPart extends RenderedRelease, Pick<PlacementReport, 'bindings' | 'moves'>, Pick<WriterReport, 'emptied'> {
+export interface PlannedPart extends RenderedRelease, Pick<PlacementReport, 'bindings' | 'moves'> {
   planned: PlannedRelease
   notes: Note[]
   /** `syncPolicy.pruneResources`. */
@@ -44,6 +47,8 @@ export interface PlannedPart extends RenderedRelease, Pick<PlacementReport, 'bin
   refusalCauses: (string | null)[]
   /** Why its apply must wait for a volume; empty if it need not. */
   waits: string[]
+  /** Why services would start on an empty volume in place of their data. */
+  emptied: string[]
 }
 
 export interface PlannedApplication {
@@ -93,6 +98,10 @@ interface Conflicts {
   refusals: Refusal[]
   writers: WriterReport
   placement: PlacementReport
+  /** Why it would start empty in place of an undeclared release. */
+  renamed: string[]
+  /** Warnings about services that a later wave does not wait for. */
+  migrations: string[]
 }
 
 const draftsOf = (application: Application, rendered: Rendered, snapshot: Snapshot, around: PlanAround): Draft[] => {
@@ -119,6 +128,14 @@ const orphanedOf = (
 ): ReleaseRecords[] => {
   const names = new Set(rendered.releases.map(({ entry }) => entry.name.toLowerCase()))
   return records.filter((one) => applicationBehind(one, controllerId) === application.name && !names.has(one.release.toLowerCase()))
+}
+
+/** The application's undeclared releases that still have services. */
+const droppedStacks = ({ observation, dropped }: WriterInput): { release: string; services: JsonMap[] }[] => {
+  const { services } = observation.objects
+  const specs = services.ok ? services.list.map(({ Spec }) => Spec) : []
+  const byRelease = Map.groupBy(specs, (spec) => dropped?.get(nameIn(spec))?.release)
+  return [...byRelease].flatMap(([release, live]) => (release === undefined ? [] : [{ release, services: live }]))
 }
 
 /** @returns the conflicts of each draft, in the same order */
@@ -160,17 +177,22 @@ const conflictsOf = (
       ...(portClashes[index] ?? []),
       ...writers.refusals,
     ]
-    return { claimed, refusals, writers, placement }
+    const stack = { release: objects.release, services: objects.services as unknown as JsonMap[] }
+    const mayBeRenamed = planned.revision === null && !application.syncPolicy.disposable
+    const renamed = mayBeRenamed ? renamedReleaseTexts(stack, droppedStacks(writerInput)) : []
+    const beforeWave = drafts.some((one) => one.entry.wave > entry.wave) ? servicesToWrite(objects, planned.plan) : []
+    const migrations = (beforeWave as unknown as JsonMap[]).flatMap(unlabelledMigrationWarnings)
+    return { claimed, refusals, writers, placement, renamed, migrations }
   })
 }
 
 const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { observation }: Snapshot, signer: Signer): PlannedPart => {
   const { entry, planned } = draft
-  const { claimed, writers, placement } = conflicts
+  const { claimed, writers, placement, renamed, migrations } = conflicts
   const pitfalls = planned.sync === 'synced' ? [] : newPitfalls(draft.pitfalls, observation.objects).map(({ fault }) => faultLine(fault))
   const refused = [...new Set([...planned.refusals, ...pitfalls, ...conflicts.refusals.map(({ text }) => text)])]
   const oldRecords = observation.releases.swarmcliRecords(entry.name)
-  const warnings = [...oldControllerWarning(entry.name, oldRecords), ...draft.warnings.map(faultLine)]
+  const warnings = [...oldControllerWarning(entry.name, oldRecords), ...migrations, ...draft.warnings.map(faultLine)]
   const refusals = [...claimed, ...refused]
   const notes: Note[] = [
     ...claimed.map((text): Note => ({ code: 'claimed-twice', text })),
@@ -178,7 +200,11 @@ const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { 
     ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
     ...(planned.unclaimed ? [unclaimedNote(application.name, entry.name)] : []),
     ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
-    ...[...placement.warnings, ...writers.warnings].map((text): Note => ({ code: 'warning', topic: 'volume', text })),
+    ...[...renamed, ...placement.emptied, ...placement.warnings, ...writers.warnings].map((text): Note => ({
+      code: 'warning',
+      topic: 'volume',
+      text,
+    })),
     ...[...planned.stalled, ...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
   ]
   const objects = withVersions(draft.objects, signer.digest, ({ kind, base }) =>
@@ -190,7 +216,8 @@ const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { 
   const services = planned.health.services.map((one) =>
     one.health === 'degraded' ? { ...one, why: placement.away.get(one.service) ?? one.why } : one,
   )
-  const { waits, emptied } = writers
+  const { waits } = writers
+  const emptied = [...renamed, ...placement.emptied, ...writers.emptied]
   const { bindings, moves } = placement
   const explained = { ...planned, health: { ...planned.health, services } }
   return {

@@ -4,8 +4,8 @@ import type { JsonMap } from '../../model/prune/document.ts'
 import { earlierImage, hasSameImage, imageOf, needsLookup } from '../../model/prune/image.ts'
 import { servicesToWrite, yieldingTo } from '../../model/prune/swarm/published-ports.ts'
 import type { Images } from '../apply/images.ts'
-import type { Observation } from '../apply/observe.ts'
-import { waitingEnd, type End } from './end.ts'
+import { unlistedTasksText, type Observation } from '../apply/observe.ts'
+import { applyStep, waitingEnd, type End } from './end.ts'
 import { imagesToDeploy, type PlannedApplication, type PlannedPart } from './plan.ts'
 import type { RequestView } from './service.ts'
 
@@ -15,24 +15,34 @@ const liveService = ({ objects: { services } }: Observation, name: string): Live
 const failedText = (service: string, image: string, why: string): string =>
   `the registry lookup of image ${image} for service ${service} failed (${why})`
 
-/** A sentence for each serving service that the release would replace with an image that cannot be looked up. */
-export const missingImages = async (
-  images: Images,
-  part: PlannedPart,
-  { dropped }: PlannedApplication,
-  observation: Observation,
-): Promise<string[]> => {
-  const tasks = observation.tasks.ok ? observation.tasks.list : []
-  const texts: string[] = []
-  for (const service of servicesToWrite(part.objects, part.planned.plan)) {
+/** A serving service, and the image that would replace it. */
+interface Replacement {
+  service: string
+  image: string
+}
+
+/** The services that stop if the release's image for them does not exist. */
+export const replacementsOf = (part: PlannedPart, { dropped }: PlannedApplication, observation: Observation): Replacement[] => {
+  if (!observation.tasks.ok) return []
+  const tasks = observation.tasks.list
+  return servicesToWrite(part.objects, part.planned.plan).flatMap((service) => {
     const declared = service as unknown as JsonMap
     const live = liveService(observation, service.Name)
-    if (live !== undefined && (hasSameImage(live.Spec, declared) || earlierImage(declared, live, tasks) !== undefined)) continue
+    if (live !== undefined && (hasSameImage(live.Spec, declared) || earlierImage(declared, live, tasks) !== undefined)) return []
     const replaced = live === undefined ? yieldingTo(service, observation.objects, dropped) : [live]
-    const why = replaced.some((one) => needsLookup(declared, one, tasks)) ? await images.failure(imageOf(declared)) : null
-    if (why !== null) texts.push(`${failedText(service.Name, imageOf(declared), why)}, so the service may stop if it is deployed`)
-  }
-  return texts
+    return replaced.some((one) => needsLookup(declared, one, tasks)) ? [{ service: service.Name, image: imageOf(declared) }] : []
+  })
+}
+
+/** The images that cannot be looked up, with a sentence for each service. */
+export const missingImages = async (images: Images, replacements: readonly Replacement[]): Promise<{ image: string; text: string }[]> => {
+  const missing = await Promise.all(
+    replacements.map(async ({ service, image }) => {
+      const why = await images.failure(image)
+      return why === null ? [] : [{ image, text: `${failedText(service, image, why)}, so the service may stop if it is deployed` }]
+    }),
+  )
+  return missing.flat()
 }
 
 /** The deployed services whose tag now resolves to another digest. */
@@ -55,8 +65,8 @@ const movedTags = async (
   return { services, failures }
 }
 
-/** `pull`: the services to update because their tag has moved. */
-type Preflight = { kind: 'go'; pull: string[] } | { kind: 'end'; end: End }
+/** `pull`: the services to update because their tag has moved. `missing`: the images that automated sync now waits for, if it checked. */
+type Preflight = ({ kind: 'go'; pull: string[] } | { kind: 'end'; end: End }) & { missing?: string[] }
 
 const failure = (outcome: End['outcome'], why: readonly string[]): Preflight => ({
   kind: 'end',
@@ -67,8 +77,9 @@ export const preflight = async (
   images: Images,
   planned: PlannedApplication,
   observation: Observation,
-  { application, request }: { application: string; request: RequestView | null },
+  { application, request, missing }: { application: string; request: RequestView | null; missing: readonly string[] },
 ): Promise<Preflight> => {
+  if (!observation.tasks.ok) return failure('failed', [unlistedTasksText(observation.tasks)])
   // Each release checks its own credentials too, but by then earlier releases are written and `pruneFirst` has deleted.
   const changed = planned.parts.filter((part) => part.planned.sync !== 'synced')
   const problems = await images.problems(imagesToDeploy(changed))
@@ -80,8 +91,12 @@ export const preflight = async (
   if (request !== null) return { kind: 'go', pull: [] }
   const stalled = changed.map((part) => `${part.planned.release}: ${part.planned.stalled.join('; ')}`)
   if (changed.length > 0 && changed.every((part) => part.planned.isOnlyStalled)) return failure('failed', stalled)
-  const missing = (await Promise.all(changed.map((part) => missingImages(images, part, planned, observation)))).flat()
-  return missing.length > 0
-    ? { kind: 'end', end: waitingEnd([...missing, 'the next poll tries again'], application) }
-    : { kind: 'go', pull: [] }
+  const replacements = changed.flatMap((part) => replacementsOf(part, planned, observation))
+  // A registry may count each lookup as a pull, so the other images are looked up only once none of these is missing.
+  const awaited = replacements.filter(({ image }) => missing.includes(image))
+  const stillMissing = await missingImages(images, awaited)
+  const found = stillMissing.length > 0 ? stillMissing : await missingImages(images, replacements)
+  if (found.length === 0) return { kind: 'go', pull: [], missing: [] }
+  const end = waitingEnd([...found.map(({ text }) => text), 'the next poll tries again', applyStep(application)])
+  return { kind: 'end', end, missing: found.map(({ image }) => image) }
 }

@@ -22,7 +22,7 @@ import type { AppSetKeeper } from './app-set.ts'
 import type { LoopContext } from './context.ts'
 import type { DeclaredFrom } from '../../model/prune/holds.ts'
 import { historyOf } from './history.ts'
-import { missingImages } from './preflight.ts'
+import { missingImages, replacementsOf } from './preflight.ts'
 import { imagesToDeploy, planApplication, planView } from './plan.ts'
 import { renderApplication } from './render.ts'
 import type { PlanAnswer, PruneService, RequestView, StatusView } from './service.ts'
@@ -131,8 +131,10 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     )
     const images = createImages({ swarm, signal }, context.logins?.(application.registryAuth), [])
     const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned.parts)))]
-    for (const part of planned.parts)
-      for (const text of await missingImages(images, part, planned, snapshot.observation)) part.notes.push({ code: 'warning', text })
+    for (const part of planned.parts) {
+      const missing = await missingImages(images, replacementsOf(part, planned, snapshot.observation))
+      for (const { text } of missing) part.notes.push({ code: 'warning', text })
+    }
     return { kind: 'plan', plan: planView(application, await withReusedVolumes(context, { ...planned, refusals }, snapshot, now), now) }
   }
 

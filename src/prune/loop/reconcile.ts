@@ -15,12 +15,13 @@ import { appendEvents } from '../../store/events.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
-import { createImages } from '../apply/images.ts'
+import { createImages, type PinnedImage } from '../apply/images.ts'
 import { withRecordedVersions } from '../apply/situation.ts'
 import { obstacleTo } from '../sweep/context.ts'
 import { plannerFor, type CurrentPlan, type PlanContext } from './current-plan.ts'
-import { outcomeEnd, waitingEnd, type End } from './end.ts'
+import { approvalStep, outcomeEnd, waitingEnd, type End } from './end.ts'
 import { statusOf, type Entry, type Shown } from './entry.ts'
+import { watchNewerCommit } from './newer-commit.ts'
 import { preflight } from './preflight.ts'
 import { releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
 import { binderFor, bindServices, withBindings } from './placement.ts'
@@ -144,6 +145,7 @@ const finish = async (context: ReconcileContext, entry: Entry, request: string |
     return true
   })
   if (written === undefined) throw new LeadershipLostError()
+  if (asked !== null) entry.endedRequest = request
   entry.shown = next
 }
 
@@ -210,6 +212,7 @@ const apply = async (
       volumeLocks: place.volumeLocks,
       time: context.loop.time,
       hurry: entry.hurry.signal,
+      newerCommit: syncPolicy.automated ? watchNewerCommit(context, entry, place, planned) : undefined,
     })
     return withBindings(waves, bound)
   })
@@ -271,6 +274,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     if (bound.summary.length > 0) planned = await plan(rendered.rendered, place.snapshots.within(0))
   }
   const emptied = application.syncPolicy.disposable ? [] : planned.parts.flatMap((part) => part.emptied)
+  const unapproved = [...emptied, approvalStep(application.name)]
   const decision = decideSync({
     automated: application.syncPolicy.automated,
     requested: request,
@@ -296,12 +300,14 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     case 'nothing':
       return { end: { outcome: 'unchanged', text: 'no changes to apply', failed: false }, synced: planned.sync === 'synced' }
     case 'wait-for-person':
-      if (application.syncPolicy.automated && emptied.length > 0) return { end: waitingEnd(emptied, application.name), synced: false }
+      if (application.syncPolicy.automated && emptied.length > 0) return { end: waitingEnd(unapproved), synced: false }
       return { end: { outcome: 'unchanged', text: '', failed: false }, synced: false }
     case 'unknown':
       return { end: { outcome: 'failed', text: unknownText(planned), failed: true }, synced: false }
     case 'changed':
       return { end: { outcome: 'changed', text: `the plan changed to ${planned.hash}; nothing was applied`, failed: false }, synced: false }
+    case 'starts-empty':
+      return { end: { outcome: 'refused', text: unapproved.join('; '), failed: true }, synced: false }
     case 'refused':
       return { end: { outcome: 'refused', text: decision.why.join('; '), failed: true }, synced: false }
     case 'barred': {
@@ -313,9 +319,10 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
       break
   }
   if (writer.kind !== 'may') throw new Error('an apply without a lease')
-  const pinned = new Map<string, string>()
+  const pinned = new Map<string, PinnedImage>()
   const images = createImages(writer.context, loop.logins?.(application.registryAuth), [], pinned)
-  const checked = await preflight(images, planned, observation, { application: application.name, request })
+  const checked = await preflight(images, planned, observation, { application: application.name, request, missing: entry.missingImages })
+  if (checked.missing !== undefined) entry.missingImages = checked.missing
   if (checked.kind === 'end') return { end: checked.end, synced: false }
   const before = await context.sweeper.beforeApply(place, application, planned)
   if (before.kind === 'refuse') return { end: { outcome: 'refused', text: before.why, failed: true }, synced: false }
@@ -349,7 +356,8 @@ const unknownText = ({ parts }: PlannedApplication): string => {
  * @returns once its result is recorded, or another process is active
  */
 export const reconcile = async (context: ReconcileContext, entry: Entry): Promise<void> => {
-  const { request, newer } = entry
+  const { newer } = entry
+  const request = entry.request === entry.endedRequest ? null : entry.request
   const asked = request === null ? null : (JSON.parse(request) as RequestView)
   try {
     const { end, synced: now } = await steps(context, entry, asked).catch((error: unknown): { end: End; synced: false } => {

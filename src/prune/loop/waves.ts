@@ -4,10 +4,10 @@
  */
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
-import type { RolloutHistory } from '../../model/prune/rollout/types.ts'
+import type { RolloutHistory, WaveExcuse } from '../../model/prune/rollout/types.ts'
 import type { Binder } from '../apply/bind.ts'
 import { applyRelease, type ApplyInput, type ReleaseOutcome } from '../apply/release.ts'
-import { settle } from '../apply/settle.ts'
+import { settle, type Settled, type Waiting } from '../apply/settle.ts'
 import type { RecordsContext } from '../records/write.ts'
 import type { PlannedPart } from './plan.ts'
 import { rolloutRelease } from './rollout.ts'
@@ -34,6 +34,7 @@ export interface WavesInput
   time: { monotonic(): number; pause(ms: number, signal: AbortSignal): Promise<void> }
   /** Interrupts a wait when newer work supersedes it. Writes in progress finish. */
   hurry: AbortSignal
+  newerCommit: Waiting['newerCommit']
 }
 
 export type WavesOutcome =
@@ -46,6 +47,8 @@ export type WavesOutcome =
   | { kind: 'failed'; summary: string[]; error: string }
   /** Newer work superseded it while it waited for a wave. */
   | { kind: 'hurried'; summary: string[] }
+  /** A newer commit ended the wait. */
+  | { kind: 'superseded'; summary: string[]; commit: string }
 
 const needsWrite = ({ planned, objects }: PlannedPart, { drift, pull }: WavesInput): boolean =>
   objects.services.some(({ Name }) => pull.includes(Name)) ||
@@ -141,44 +144,46 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
     timeoutMs: policy.timeoutMs,
     pause: (ms: number) => time.pause(ms, AbortSignal.any([context.signal, input.hurry])),
     signal: AbortSignal.any([context.signal, input.hurry]),
+    newerCommit: input.newerCommit,
   }
   /**
-   * Undefined if the releases have worked, otherwise why not; null if the wait was interrupted. An earlier healthy rollback blocks a new
-   * revision in `next`, which may depend on the update that failed, but not the correction of drift.
+   * An earlier healthy rollback blocks a new revision in `next`, which may depend on the update that failed, but not the correction of
+   * drift.
    */
-  const barrier = async (behind: readonly PlannedPart[], next: readonly PlannedPart[] = []): Promise<string | null | undefined> => {
+  const barrier = async (behind: readonly PlannedPart[], next: readonly PlannedPart[] = [], excuses?: WaveExcuse): Promise<Settled> => {
     const deploys = next.some((part) => part.planned.sync === 'out-of-sync')
     const unsettled = behind.filter((part) => progress.written.includes(part) || part.planned.health.health !== 'healthy' || deploys)
     const left = unsettled.filter((part) => part.objects.services.length > 0)
-    if (left.length === 0) return undefined
+    if (left.length === 0) return { kind: 'worked', history }
     const releases = left.map((part) => {
       const release = rolloutRelease(part)
       return { ...release, revision: release.revision ?? 'just deployed', isWritten: progress.written.includes(part) }
     })
-    const settled = await settle(context.swarm, waiting, releases, history)
-    if (settled.kind === 'cancelled') return null
-    if (settled.kind !== 'worked')
-      return settled.kind === 'failed' ? settled.why : `${settled.why}, after waiting ${policy.timeoutMs / 1000} s`
+    const settled = await settle(context.swarm, waiting, releases, history, excuses)
+    if (settled.kind === 'timed-out') return { ...settled, why: `${settled.why}, after waiting ${policy.timeoutMs / 1000} s` }
+    if (settled.kind !== 'worked') return settled
     history = settled.history
     for (const { release } of releases) input.passed.add(release)
-    return undefined
+    return settled
   }
   let error: string | null = null
   for (const [index, wave] of waves.entries()) {
     if (!wave.some((part) => needsWrite(part, input))) continue
-    const why = index === 0 ? undefined : await barrier(waves.slice(0, index).flat(), wave)
-    if (why === null) return { kind: 'hurried', summary: progress.summary }
-    if (why !== undefined) {
-      error = `wave ${wave[0]?.entry.wave ?? index} was not started: ${why}`
+    const settled = await barrier(waves.slice(0, index).flat(), wave, input.drift === 'repair' ? 'down' : 'unplaced')
+    if (settled.kind === 'cancelled') return { kind: 'hurried', summary: progress.summary }
+    if (settled.kind === 'superseded') return { ...settled, summary: progress.summary }
+    if (settled.kind !== 'worked') {
+      error = `wave ${wave[0]?.entry.wave ?? index} was not started: ${settled.why}`
       break
     }
     await applyWave(context, { ...input, binder: { ...input.binder, waiting, isDisposable: policy.disposable === true } }, wave, progress)
     if (progress.failures.length > 0) break
   }
   if (error === null && progress.failures.length === 0 && policy.wait && progress.wrote) {
-    const why = await barrier(progress.written)
-    if (why === null) return { kind: 'hurried', summary: progress.summary }
-    if (why !== undefined) error = why
+    const settled = await barrier(progress.written)
+    if (settled.kind === 'cancelled') return { kind: 'hurried', summary: progress.summary }
+    if (settled.kind === 'superseded') return { ...settled, summary: progress.summary }
+    if (settled.kind !== 'worked') error = settled.why
   }
   const { summary, failures, wrote, stalled } = progress
   if (failures.length > 0) {

@@ -22,6 +22,7 @@ import {
 } from '../../model/prune/swarm/writer-text.ts'
 import { newlyWritten, overlapsOf, startsTasks, stoppingWriters, type Standing } from '../../model/prune/swarm/writers.ts'
 import { lastRunsOn } from '../../store/prune/last-runs.ts'
+import { hostnamesOn } from '../../store/prune/volumes.ts'
 import type { Store } from '../../store/store.ts'
 import type { Observation } from '../apply/observe.ts'
 import type { ReleaseRecords } from '../records/read.ts'
@@ -127,5 +128,6 @@ export const readLocations = async (
   if (declared.flatMap(volumeMountsOf).length === 0) return undefined
   const volumes = declared.flatMap(reusableMountsOf).map(({ name }) => name)
   const lastRuns = await store.read((session) => lastRunsOn(session, clusterId, volumes))
-  return { lastRuns, nodes: await nodesOn({ swarm, signal }) }
+  const hostnames = await store.read((session) => hostnamesOn(session, clusterId, volumes))
+  return { lastRuns, hostnames, nodes: await nodesOn({ swarm, signal }) }
 }

@@ -1,6 +1,6 @@
 /** Lists a Swarm's nodes in the form that the model uses. */
 import type { PlacementNode } from '../../model/prune/swarm/placement.ts'
-import { known, type Read, unread } from '../../model/prune/sweep/facts.ts'
+import { known, type Read, rejoinedAs, unread } from '../../model/prune/sweep/facts.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 
 /** An unrecognized state or availability counts as one in which no task runs. */
@@ -8,12 +8,13 @@ export const nodesOn = async ({ swarm, signal }: { swarm: Swarm; signal: AbortSi
   const listed = await swarm.nodes({ signal })
   if (listed.kind !== 'complete') return unread(listed.why)
   return known(
-    listed.objects.map(({ id, hostname, state, spec, attributes }) => ({
-      id,
-      hostname,
-      attributes,
-      state: (['ready', 'down', 'disconnected'] as const).find((one) => one === state) ?? 'unknown',
-      availability: (['active', 'drain'] as const).find((one) => one === spec.Availability) ?? 'pause',
+    listed.objects.map((node) => ({
+      id: node.id,
+      hostname: node.hostname,
+      attributes: node.attributes,
+      rejoinedAs: rejoinedAs(node, listed.objects),
+      state: (['ready', 'down', 'disconnected'] as const).find((one) => one === node.state) ?? 'unknown',
+      availability: (['active', 'drain'] as const).find((one) => one === node.spec.Availability) ?? 'pause',
     })),
   )
 }

@@ -20,6 +20,17 @@ export const placesOn = (session: Session, clusterId: string, uids: readonly str
     .orderBy('volume')
     .execute()
 
+/** By node id, the hostnames of the nodes that have had these volumes. */
+export const hostnamesOn = async (session: Session, clusterId: string, volumes: readonly string[]): Promise<Map<string, string>> => {
+  const rows = await session.db
+    .selectFrom('volume_places')
+    .select(['node_id', 'hostname'])
+    .where('cluster_id', '=', clusterId)
+    .where(sql<boolean>`volume in ${among(session, volumes)}`)
+    .execute()
+  return new Map(rows.flatMap(({ node_id: id, hostname }) => (hostname === null ? [] : [[id, hostname]])))
+}
+
 export const addPlaces = async (tx: Tx, clusterId: string, places: readonly NamedPlace[]): Promise<void> => {
   for (const { uid, nodeId, volume, hostname } of places)
     await tx.db

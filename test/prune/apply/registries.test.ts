@@ -235,6 +235,16 @@ describe('an update that a failed pull has paused', () => {
     expect(await w.repair('debug')).toMatchObject({ kind: 'deployed', wrote: [{ name: 'web_other' }], stalled })
   })
 
+  it('is not resumed by a change while the tasks cannot be listed', async () => {
+    const w = await paused({ replicas: 3 }, [rejected, old, old])
+    w.sent()
+    w.fake.between = (call) => {
+      if (call === 'GET /tasks') throw new EngineSaysNo(500, 'no leader')
+    }
+    const outcome = await w.apply(stack(2, { replicas: 3, labels: { team: 'web' } }))
+    expect([outcome, w.sent()]).toEqual([{ kind: 'unknown', error: mentions('tasks could not be listed') }, []])
+  })
+
   it.each([
     ['the replica runs', (w) => w.fake.tasks.get('web_app').push({})],
     ['the tag has another digest', (w) => Object.assign(w.registry, { digest: second })],

@@ -8,11 +8,11 @@ const Labels = { 'com.docker.stack.namespace': 'shop' }
 const base64 = (text) => Buffer.from(text).toString('base64')
 const releases = (adopt) => ({ 'shop.releases.yaml': JSON.stringify({ releases: [{ name: 'shop', compose: ['shop.yml'], adopt }] }) })
 
-const world = async ({ adopt = true, serviceLabels = Labels, conf = 'a', pruning = {} } = {}) => {
+const world = async ({ adopt = true, serviceLabels = Labels, conf = 'a', key = 'by hand', pruning = {} } = {}) => {
   const w = await pruneWorld({ apps: [], files: releases(adopt), pruning })
   await w.byHand('network', { Name: 'shop_default', Driver: 'overlay', Labels })
   await w.byHand('config', { Name: 'shop_conf', Data: base64(conf), Labels })
-  await w.byHand('secret', { Name: 'shop_key', Data: base64('by hand'), Labels })
+  await w.byHand('secret', { Name: 'shop_key', Data: base64(key), Labels })
   const service = (Name, labels) =>
     w.byHand('service', { Name, Labels: labels, TaskTemplate: { ContainerSpec: { Image: 'app:0' } }, Mode: { Replicated: {} } })
   await service('shop_app', serviceLabels)
@@ -37,7 +37,7 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     await w.extra()
     const { text, hash } = await w.plan()
     expect(text).toMatch(/adopt +service shop_app \(restarts\)\n(?: .*\n)*? +Image: app:0 -> app:1/)
-    expect(text).toMatch(/adopt +secret shop_key: its content was not compared/)
+    expect(text).toMatch(/adopt +secret shop_key: its content stays as it is/)
     expect(text).toMatch(/unmanaged service shop_extra/)
     expect(await w.apply(hash)).toMatchObject({ outcome: 'applied' })
     expect(ids(w.state().filter(({ name }) => name !== 'shop_extra'))).toEqual(ids(w.before))
@@ -49,6 +49,20 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     await w.pass(5)
     expect(w.names()).toEqual(['shop_extra', 'shop_key'])
     expect(w.wire.deleted).toEqual(expect.arrayContaining(wholeShop.filter((name) => name !== 'shop_key')))
+  })
+
+  it.each([
+    ['hunter2', false],
+    ['by hand', true],
+  ])('keeps the secret %j, and warns once if git has other content', async (key, warns) => {
+    const w = await world({ key })
+    const { outcome, text } = await w.apply((await w.plan()).hash)
+    expect([outcome, text.includes("secret shop_key: its content differs from git's"), text.includes(key)]).toEqual([
+      'applied',
+      warns,
+      false,
+    ])
+    expect([w.fake.objects('secret')[0].spec.Data, (await w.apply()).text]).toEqual([base64(key), 'no changes to apply'])
   })
 
   it('is reported as unmanaged until it is adopted, and no longer', async () => {

@@ -39,17 +39,19 @@ serviceOr(
       const w = await world('hand')
       const compose = {
         version: '3.9',
-        services: { app: w.service({ configs: ['site'], secrets: ['key'] }), db: w.service({ volumes: ['data:/data'] }) },
+        services: { app: w.service({ configs: ['site'], secrets: ['key', 'other'] }), db: w.service({ volumes: ['data:/data'] }) },
         configs: { site: { file: 'file.txt' } },
-        secrets: { key: { file: 'file.txt' } },
+        secrets: { key: { file: 'file.txt' }, other: { file: 'other.txt' } },
         volumes: { data: {} },
       }
       w.repo.commit({
         ...w.filesOf('hand', compose),
+        'other.txt': 'a placeholder',
         'hand.releases.yaml': JSON.stringify({ releases: [{ name: 'hand', compose: ['hand.yml'], adopt: true }] }),
       })
       writeFileSync(join(w.scratch.folder, 'hand.yml'), JSON.stringify(compose))
       writeFileSync(join(w.scratch.folder, 'file.txt'), 'of git')
+      writeFileSync(join(w.scratch.folder, 'other.txt'), 'by hand')
       await docker(`stack deploy --resolve-image never -c ${join(w.scratch.folder, 'hand.yml')} hand`)
       await w.running(2)
       const ids = async () => [
@@ -62,17 +64,19 @@ serviceOr(
       w.declare({ name: 'hand' })
       await w.pass()
       const [{ plan }] = await w.prune().service.plan('hand')
-      expect(plan.text).toContain('5 adopt')
+      expect(plan.text).toContain('6 adopt')
       expect(plan.releases[0].entries.flatMap(({ changes }) => changes)).toEqual([])
       await w.prune().service.apply('hand', { actor: root, approve: plan.hash })
       await w.pass()
       expect(await w.prune().service.application('hand')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
+      const { ended } = await w.prune().service.application('hand')
+      expect(ended.text.match(/secret \w+(?=: its content differs)/g)).toEqual(['secret hand_other'])
       await w.running(2)
       expect(await ids()).toEqual(before)
 
       w.declare()
       await w.pass(4)
-      expect((await w.sweep()).plan.why).toContain('secret hand_key, volume hand_data')
+      expect((await w.sweep()).plan.why).toContain('secret hand_key, secret hand_other, volume hand_data')
       expect([await w.names(), await w.volumes([1])]).toEqual([expect.arrayContaining(['hand_app', 'hand_key']), ['hand_data']])
       await w.approve()
       await w.passUntil(async () => (await w.stages()).length === 0 && !(await w.names()).includes('hand_app'), 'the stack is pruned')

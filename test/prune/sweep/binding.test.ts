@@ -158,16 +158,17 @@ describe('a binding', { timeout: 120_000 }, () => {
   })
 
   it.each([
-    ['node.hostname == host-node3', []],
-    ['node.labels.Disk == ssd', []],
-    ['node.role == worker', []],
-    ['node.role == manager', [mentions('refused', 'exclude node host-node2', 'leasehold-local-data')]],
-    ['node.labels.Disk == hdd', [mentions('refused')]],
-  ])('meets the new constraint %s', async (constraint, notes) => {
+    ['node.hostname == host-node2', [], undefined],
+    ['node.hostname == host-node3', [mentions('warning', 'would start empty')], 2],
+    ['node.labels.Disk == ssd', [], undefined],
+    ['node.role == worker', [], 2],
+    ['node.role == manager', [mentions('refused', 'exclude node host-node2', 'leasehold-local-data')], 2],
+    ['node.labels.Disk == hdd', [mentions('warning', 'would start empty')], 2],
+  ])('meets the new constraint %s', async (constraint, notes, node) => {
     const w = await deployed()
     expect(await w.plan({ db: pinned(constraint) })).toEqual(notes)
     await w.pass()
-    expect(w.bound()).toBe(notes.length > 0 || constraint.includes('role') ? 2 : undefined)
+    expect(w.bound()).toBe(node)
   })
 
   it('refuses no commit after its node was demoted, and survives a failed listing of the nodes', async () => {
@@ -184,7 +185,8 @@ describe('a binding', { timeout: 120_000 }, () => {
   it.each([
     ['drained', { Spec: { Availability: 'drain' } }, mentions('host-node2', '--availability active node2', 'node.hostname ==')],
     ['down', { Status: { State: 'down' } }, mentions('host-node2', 'bring the node back', 'copy the data')],
-    ['replaced by a namesake', { ID: 'node4' }, mentions('node2', 'left the Swarm')],
+    ['replaced by a namesake', { ID: 'node4' }, mentions('new id node4', 'node.hostname == host-node2')],
+    ['removed', { ID: 'node4', Description: { Hostname: 'other' } }, mentions('node2', 'left the Swarm', 'copy the data')],
   ])('makes the service degraded while its node is %s', async (_, change, why) => {
     const w = await deployed()
     Object.assign(w.wire.nodes[1], change)
@@ -357,7 +359,7 @@ describe('a renamed volume', { timeout: 120_000 }, () => {
     w.repo.commit({ 'pg.yml': JSON.stringify({ services: { db: { ...service, volumes: ['store:/data'] } }, volumes: { store } }) })
   const mounted = (w) => w.service('pg_db').spec.TaskTemplate.ContainerSpec.Mounts[0].Source
 
-  it('waits for an apply, with one event, and its revert does not', async () => {
+  it('waits for an approval, with one event, and its revert does not', async () => {
     const w = await deployed()
     rename(w)
     await w.pass(2)
@@ -367,7 +369,9 @@ describe('a renamed volume', { timeout: 120_000 }, () => {
       { waitsForPerson: true, error: why },
       [why],
     ])
-    await w.apply()
+    for (const pull of [false, true])
+      expect([await w.apply({ pull }), mounted(w)]).toMatchObject([{ outcome: 'refused', text: why }, 'pg_data'])
+    await w.apply({ approve: (await w.shown()).planHash })
     expect([mounted(w), w.bound()]).toEqual(['pg_store', 2])
     w.commit({ db })
     await w.pass()

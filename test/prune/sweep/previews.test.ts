@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { defaultLimits } from '../../../src/model/sweep/limits.ts'
 import { noPruning } from '../../../src/prune/sweep/context.ts'
+import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
 import { playedNode } from '../../support/prune-volumes.ts'
@@ -54,6 +55,7 @@ it.each(
     [
       false,
       [
+        [8, mentions('pr3 would start empty')],
         [8, mentions('renamed to pr3')],
         [12, mentions('declares no releases any more')],
       ],
@@ -113,6 +115,12 @@ it.each(
   for (const [index, commit] of commits.entries()) {
     await commit()
     await w.push()
+    const { waitsForPerson, error, planHash } = await w.prune().service.application('previews')
+    if (waitsForPerson) {
+      asked.push([index + 1, error])
+      await w.prune().service.apply('previews', { actor: root, approve: planHash })
+      await w.push()
+    }
     const { plan } = await w.sweep()
     if (plan !== null) {
       asked.push([index + 1, plan.why])

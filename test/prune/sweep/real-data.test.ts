@@ -194,7 +194,11 @@ serviceOr(
   it('loses no volume of a renamed release, even without a wait', long, async () => {
     const w = await world('renamed', { volumeGraceMs: 0 })
     await w.push({ shop: { pg: withData(w.run()) } })
-    await w.push({ shop: { postgres: withData(w.run()) } })
+    const renamed = { shop: { postgres: withData(w.run()) } }
+    w.write(renamed)
+    await w.pass()
+    await w.prune().service.apply('shop', { actor: root, approve: (await w.prune().service.application('shop')).planHash })
+    await w.push(renamed)
     await w.pass(4, graceMs)
     expect([await volumesOn(1, 'renamed-pg'), await w.why('pg')]).toEqual([['renamed-pg_data'], mentions('renamed-postgres', '--approve')])
   })

@@ -309,12 +309,17 @@ describe('a volume that a declared release takes over', { timeout: 120_000 }, ()
 
 describe('a renamed release', { timeout: 120_000 }, () => {
   const store = (image) => JSON.stringify({ services: { main: { image, volumes: ['data:/data'] } }, volumes: { data: {} } })
+  const approveEmptyStart = async (w, name = 'db') => {
+    await w.prune().service.apply(name, { actor: root, approve: (await w.prune().service.application(name)).planHash })
+    await w.settle()
+  }
 
   it.each(['db', 'renamed'])('keeps its volume until an approval, as part of application %s', async (name) => {
     const w = await deployed({ volumeGraceMs: 0 })
     w.repo.commit({ [`${name}.releases.yaml`]: releaseFile({ api: {}, store: {} }), 'store.yml': store('db:2') })
     w.declare({ name, policy })
     await w.pass()
+    await approveEmptyStart(w, name)
     await w.restart()
     await w.pass(3)
     expect([w.a.names(), (await w.item()).why]).toEqual([['db_data'], mentions('renamed to store', 'db_data', '--approve')])
@@ -353,11 +358,13 @@ describe('a renamed release', { timeout: 120_000 }, () => {
     expect([await w.stages(), (await w.item()).why.includes('merged into api')]).toEqual([[`db ${stage}`], stage === 'waiting'])
   })
 
-  it('needs no approval after two syncs', async () => {
+  it('needs no approval for its prune after two syncs', async () => {
     const w = await deployed()
     w.repo.commit(releases({ api: {} }))
     await w.pass()
     w.repo.commit({ ...releases({ api: {}, store: {} }), 'store.yml': store('db:1') })
+    await w.pass()
+    await approveEmptyStart(w)
     await w.pass(3)
     expect(await w.stages()).toEqual(['db retaining'])
   })

@@ -1,8 +1,11 @@
 /** What one check adds to a service's history. */
 import type { Change } from '../diff/changes.ts'
 import { wasRolledBack } from '../diff/compare.ts'
+import type { JsonMap } from '../document.ts'
 import { cleanExitText, isUp, type TaskSummary } from '../health.ts'
 import type { Role } from '../role.ts'
+import { replicasOf } from '../swarm/binding.ts'
+import { constraintsKey } from '../swarm/constraints.ts'
 import type { ServiceSpec } from '../swarm/types.ts'
 import type { Observed } from './lineage.ts'
 import type { Lineage, RolloutState, ServiceHistory } from './types.ts'
@@ -22,6 +25,12 @@ const defaultMonitorMs = 5000
 const mostRemembered = 20
 
 export const monitorMs = ({ UpdateConfig: update }: ServiceSpec): number => Math.ceil((update?.Monitor ?? 0) / 1e6) || defaultMonitorMs
+
+/** Stays equal while commits change only other services of the release. */
+export const specKey = ({ lineage, declared }: Facts): string => {
+  const spec = declared as unknown as JsonMap
+  return `${lineage.template} ${replicasOf(spec)} ${constraintsKey(spec)}`
+}
 
 /** Swarm may keep no failed task, so the tasks from the start of the period must still be listed, and one must still run. */
 const ranThrough = ({ running }: ServiceHistory, { tasks, summary }: Facts): boolean => {
@@ -83,6 +92,7 @@ export const nextHistory = (last: ServiceHistory | undefined, facts: Facts, now:
     failure: newFailure === undefined ? earlierFailure(last, facts) : { task: newFailure.id, at: now, message: newFailure.message },
     completedVersion: facts.stated.completed || lostHistory ? version : null,
     steadyRevision: isSteady ? release.revision : steadyBefore,
+    steadySpec: isSteady ? specKey(facts) : last?.steadySpec,
     ...nextExits(last, facts, now),
   }
 }

@@ -4,12 +4,12 @@ import { rolledBackText, serviceChanges, wasRolledBack } from '../diff/compare.t
 import type { LiveObject } from '../diff/observed.ts'
 import { taskParts } from '../diff/service-write.ts'
 import { valueAt, type JsonMap } from '../document.ts'
-import { cleanExitText, summarizeTasks } from '../health.ts'
+import { cleanExitText, fitsNoNode, summarizeTasks } from '../health.ts'
 import { isAtZero, restartOf, roleOf, statedRole, type Role } from '../role.ts'
 import type { ServiceSpec } from '../swarm/types.ts'
-import { monitorMs, nextDownAt, nextHistory, type Facts } from './history.ts'
+import { monitorMs, nextDownAt, nextHistory, specKey, type Facts } from './history.ts'
 import { isStoppedServer, nextLineage, revertingEdit, withSteadyRun } from './lineage.ts'
-import type { RolloutInput, RolloutState, ServiceHistory } from './types.ts'
+import type { RolloutInput, RolloutState, ServiceHistory, WaveExcuse } from './types.ts'
 
 interface Subject extends Pick<Facts, 'release' | 'declared' | 'commitWorked'> {
   live: LiveObject | undefined
@@ -94,9 +94,19 @@ const steadinessOf = (facts: Facts, history: ServiceHistory, { before, now }: Ro
   }
 }
 
-/** A service that has worked at its current revision blocks a later wave only if it should run and is wholly down. */
-const opensWave = ({ release, role, summary, lineage }: Facts, last: ServiceHistory | undefined): boolean => {
-  if (release.isWritten === true || release.revision === null || last?.steadyRevision !== release.revision) return false
+const isExcused = ({ role, summary }: Facts, excuses: WaveExcuse | undefined): boolean => {
+  if (role === 'task' || excuses === undefined) return false
+  const wanted = summary.lacking.filter(({ desiredState }) => desiredState !== 'shutdown')
+  return excuses === 'down' || (wanted.length > 0 && wanted.every(fitsNoNode))
+}
+
+/** A service that has worked at its current revision blocks a later wave only if it should run, is wholly down, and has no excuse. */
+const opensWave = (facts: Facts, last: ServiceHistory | undefined, excuses: WaveExcuse | undefined): boolean => {
+  const { release, role, summary, lineage, differs } = facts
+  const isSameRevision = release.isWritten !== true && release.revision !== null && last?.steadyRevision === release.revision
+  const isSameSpec = !differs && last?.steadySpec === specKey(facts)
+  if ((isSameRevision || isSameSpec) && isExcused(facts, excuses)) return true
+  if (!isSameRevision) return false
   return (role !== 'server' && lineage.hasCompleted) || (role !== 'task' && summary.running.length > 0)
 }
 
@@ -105,7 +115,7 @@ const verdictOf = (facts: Facts, history: ServiceHistory, input: RolloutInput): 
   if (differs && release.revision === null) return pending
   if (isAtZero(jsonOf(declared))) return worked
   if (differs && wasRolledBack(live)) return rollbackVerdict(facts)
-  if (input.before.step === 'wave' && opensWave(facts, input.history.services[live.ID])) return worked
+  if (input.before.step === 'wave' && opensWave(facts, input.history.services[live.ID], input.before.excuses)) return worked
   const edit = input.before.step === 'prune' && commitWorked && role !== 'task' ? revertingEdit(edits, lineage, input.dropped) : undefined
   if (edit !== undefined)
     return {

@@ -83,6 +83,8 @@ export interface ServiceHistory {
   completedVersion: number | null
   /** The last revision that it ran for its `monitor` period. */
   steadyRevision: string | null
+  /** The `specKey` that it last ran for that period. Missing in data from earlier versions. */
+  steadySpec?: string | undefined
   /** From when its current task template counts as down; null or missing if it has worked since. */
   downAt?: number | null
   /** When a check last found it `failed` or down. */
@@ -152,13 +154,16 @@ export interface RolloutRelease {
   unchanged?: ReadonlyMap<string | null, number | null>
 }
 
+/** When a wave does not wait for an unchanged service that has worked: if it has no node to run on, or whenever it is down. */
+export type WaveExcuse = 'unplaced' | 'down'
+
 export interface RolloutInput {
   releases: readonly RolloutRelease[]
   services: Listing<LiveObject>
   tasksOf: (serviceIds: readonly string[]) => Listing<LiveTask>
   networkName: (id: string) => string
   /** A wave needs each service's `monitor` period. A prune needs the grace period too. */
-  before: { step: 'wave' } | { step: 'prune'; graceMs: number }
+  before: { step: 'wave'; excuses?: WaveExcuse | undefined } | { step: 'prune'; graceMs: number }
   /** The names and aliases of the deployed objects that the application no longer declares. */
   dropped?: readonly string[]
   history: RolloutHistory

@@ -52,8 +52,12 @@ const labelConstraintsOf = (service: JsonMap): Constraint[] =>
 
 export const selectsByLabel = (service: JsonMap): boolean => labelConstraintsOf(service).length > 0
 
-/** Whether the service selects one node: by hostname, by id, or by labels that only that node has. A role is no pin. */
+/**
+ * Whether git chooses the service's node: by hostname, by id, or by labels that at most one node has. A role is no pin.
+ * @param nodes empty if they could not be listed
+ */
 export const isPinned = (service: JsonMap, nodes: readonly Node[]): boolean => {
   const labels = labelConstraintsOf(service)
-  return namesNode(service) || (labels.length > 0 && nodes.filter((node) => labels.every((one) => admits(one, node))).length === 1)
+  const labelled = nodes.filter((node) => labels.every((one) => admits(one, node)))
+  return namesNode(service) || (labels.length > 0 && nodes.length > 0 && labelled.length <= 1)
 }

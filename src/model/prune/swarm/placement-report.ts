@@ -5,7 +5,18 @@ import { isWriting, type ReleasePlan } from '../diff/plan.ts'
 import type { JsonMap } from '../document.ts'
 import { restartOf } from '../role.ts'
 import { boundNode } from './binding.ts'
-import { movesOf, nodeNames, placementOf, replicasWarning, roamText, whyAway, type MoveReport, type VolumeLocations } from './placement.ts'
+import {
+  movesOf,
+  nodeNames,
+  partnersOf,
+  placementOf,
+  replicasWarning,
+  roamText,
+  whyAway,
+  whyStartsEmpty,
+  type MoveReport,
+  type VolumeLocations,
+} from './placement.ts'
 import type { ReleaseObjects } from './types.ts'
 import { hasFinished } from './writers.ts'
 
@@ -17,6 +28,8 @@ interface Binding {
 export interface PlacementReport {
   refusals: string[]
   warnings: string[]
+  /** Why services would start away from their data. */
+  emptied: string[]
   /** Those of unchanged services. A service that changes is bound by its update, so that no binding alters the plan's hash. */
   bindings: Binding[]
   moves: MoveReport[]
@@ -36,15 +49,17 @@ const isUpdating = ({ UpdateStatus: status }: LiveObject): boolean => status !==
 
 export const checkPlacement = (objects: ReleaseObjects, plan: ReleasePlan, input: PlacementInput): PlacementReport => {
   const { services, tasks, locations, policy } = input
-  const report: PlacementReport = { refusals: [], warnings: [], bindings: [], moves: [], away: new Map() }
+  const report: PlacementReport = { refusals: [], warnings: [], emptied: [], bindings: [], moves: [], away: new Map() }
   if (!services.ok || locations === undefined) return report
   const facts = { ...locations, services: services.list, tasks: tasks.ok ? tasks.list : [] }
-  for (const declared of objects.services as unknown as JsonMap[]) {
+  const all = objects.services as unknown as JsonMap[]
+  for (const declared of all) {
     const name = nameIn(declared)
     const entry = plan.entries.find((one) => one.kind === 'service' && one.name === name)
     if (entry === undefined || entry.action === 'taken') continue
     const moves = movesOf(declared, locations)
-    report.moves.push(...moves)
+    // The origin is needed until the commit that chooses a node is deployed.
+    report.moves.push(...moves.map((one) => (isWriting(entry) ? { ...one, isSettled: false } : one)))
     report.warnings.push(
       ...moves.flatMap(({ text, isSettled }) => (isSettled ? [] : (text ?? []))),
       ...replicasWarning(declared, locations),
@@ -52,6 +67,9 @@ export const checkPlacement = (objects: ReleaseObjects, plan: ReleasePlan, input
     const service = services.list.find(({ ID }) => ID === entry.id)
     const { node, bindFirst, bindsAtStart, refusal } = placementOf(declared, service, facts)
     if (isWriting(entry) && refusal !== undefined && !(refusal.isNew && policy.disposable)) report.refusals.push(refusal.text)
+    const isChecked = isWriting(entry) && refusal === undefined && !policy.disposable
+    const emptied = isChecked ? whyStartsEmpty(declared, service, partnersOf(declared, all), facts) : null
+    if (emptied !== null) report.emptied.push(emptied)
     if (service === undefined) continue
     const away = whyAway(service.Spec, locations)
     if (away !== null) report.away.set(name, away)

@@ -1,6 +1,7 @@
 /** Decides which node a service with local volumes stays on. Swarm does not schedule a task near its volume: another node creates an empty one. */
 import { nameIn, type LiveObject } from '../diff/observed.ts'
 import type { JsonMap } from '../document.ts'
+import { isAtZero } from '../role.ts'
 import { nodeText, type Read, type SwarmNode } from '../sweep/facts.ts'
 import { boundNode, boundTo, localDataLabel, localDataOf, replicasOf, staysWithData } from './binding.ts'
 import { admittedNodes, constraintsKey, isPinned, namesNode, selectsByLabel } from './constraints.ts'
@@ -16,6 +17,8 @@ export interface VolumeLocations {
   /** On the volumes that the application declares. */
   lastRuns: readonly LastRun[]
   nodes: Read<readonly PlacementNode[]>
+  /** By id, the recorded hostnames of the nodes that have those volumes. The Swarm forgets a node that is removed. */
+  hostnames?: ReadonlyMap<string, string>
 }
 
 export interface Placement {
@@ -32,10 +35,13 @@ export interface Placement {
 type Facts = SwarmServices & VolumeLocations
 
 /** A Swarm always has a node, so an empty list stands for a failed listing. */
-const nodesIn = ({ nodes }: VolumeLocations): readonly PlacementNode[] => (nodes.read ? nodes.value : [])
+const entriesIn = ({ nodes }: VolumeLocations): readonly PlacementNode[] => (nodes.read ? nodes.value : [])
+
+/** The old entry of a machine that has rejoined counts as a node that has left. */
+const nodesIn = (locations: VolumeLocations): readonly PlacementNode[] => entriesIn(locations).filter((one) => one.rejoinedAs === undefined)
 
 export const nodeNames = (ids: readonly string[], locations: VolumeLocations): string =>
-  ids.map((id) => nodeText(nodesIn(locations).find((one) => one.id === id) ?? { id, hostname: null })).join(', ')
+  ids.map((id) => nodeText(entriesIn(locations).find((one) => one.id === id) ?? { id, hostname: null })).join(', ')
 
 const nameNodeText = 'name a node in its deploy.placement.constraints ("node.hostname == NAME")'
 export const roamText = `to let it run on any node, add ${localDataLabel}: disposable or shared to its deploy.labels`
@@ -69,29 +75,44 @@ const whyNotFollowed = (ids: readonly string[], facts: Facts): string | null => 
 
 /** Why changed constraints are refused; null if they admit the node. */
 const whyExcluded = (declared: JsonMap, node: string, facts: Facts): string | null => {
-  if (constraintsKey(declared) === '') return null
-  if (!facts.nodes.read) return `cannot be checked, because the nodes could not be listed: ${facts.nodes.why}`
-  const withData = facts.nodes.value.filter(({ id }) => id === node)
+  const withData = nodesIn(facts).filter(({ id }) => id === node)
   if (withData.length === 0 || admittedNodes(declared, withData).length > 0) return null
   return `exclude node ${nodeNames([node], facts)}, which has its data: admit that node, or copy the data and ${nameNodeText}; ${roamText}`
 }
+
+/** The node that the live service is bound to, or those where it last ran. */
+const dataNodes = (live: LiveObject, facts: Facts): string[] => {
+  const bound = boundNode(live.Spec)
+  return bound === undefined ? ownNodes(live, localWritersOf(live.Spec), facts) : [bound]
+}
+
+/** Includes read-only mounts. */
+const localWritersOf = (spec: JsonMap): Writer[] =>
+  reusableMountsOf(spec).flatMap((mount) => (mount.isLocal ? [writerOf(spec, mount)] : []))
+
+const keepsConstraints = (declared: JsonMap, live: LiveObject | undefined): boolean =>
+  live !== undefined && [live.Spec, boundTo(live.Spec, undefined)].some((spec) => constraintsKey(spec) === constraintsKey(declared))
 
 export const placementOf = (declared: JsonMap, live: LiveObject | undefined, facts: Facts): Placement => {
   if (!staysWithData(declared)) return {}
   const nodes = nodesIn(facts)
   const spec = live?.Spec ?? {}
   const bound = boundNode(spec)
-  const writers = reusableMountsOf(spec).flatMap((mount) => (mount.isLocal ? [writerOf(spec, mount)] : []))
-  const own = bound !== undefined ? [bound] : live === undefined ? [] : ownNodes(live, writers, facts)
+  const writers = localWritersOf(spec)
+  const own = live === undefined ? [] : dataNodes(live, facts)
   const current = own.length === 1 ? own[0] : undefined
   const mayBePinned = (one: JsonMap): boolean => isPinned(one, nodes) || (!facts.nodes.read && selectsByLabel(one))
   const bindFirst = staysWithData(spec) && !mayBePinned(spec) ? current : undefined
-  const isSameConstraints = live !== undefined && constraintsKey(boundTo(spec, undefined)) === constraintsKey(declared)
+  const name = nameIn(declared)
+  const isSameConstraints = keepsConstraints(declared, live)
+  if (!isSameConstraints && !facts.nodes.read) {
+    const text = `the placement of service ${name} cannot be checked, because the nodes could not be listed: ${facts.nodes.why}`
+    return { node: current, bindFirst, refusal: { text, isNew: false } }
+  }
   // Only a commit moves a bound service. A label that has moved to another node does not.
   if (namesNode(declared) || (isSameConstraints ? bound === undefined && mayBePinned(declared) : isPinned(declared, nodes)))
     return { bindFirst }
 
-  const name = nameIn(declared)
   const volumes = localVolumesOf(declared)
   const isNew = own.length === 0 || !writers.some(({ volume }) => volumes.includes(volume))
   const followed = isNew ? volumeNodes(volumes, facts) : []
@@ -127,6 +148,32 @@ export const nodeOfPartners = (declared: JsonMap, partners: readonly JsonMap[], 
   return fitting.length === 1 ? fitting[0]?.id : undefined
 }
 
+/**
+ * Why new constraints would start the service away from its data; null if they would not. A service that is scaled to zero may have had its
+ * data copied, and takes its partners along.
+ */
+export const whyStartsEmpty = (
+  declared: JsonMap,
+  live: LiveObject | undefined,
+  partners: readonly JsonMap[],
+  facts: Facts,
+): string | null => {
+  if (keepsConstraints(declared, live) || isAtZero(declared) || localDataOf(declared) !== null) return null
+  if (!staysWithData(declared) && !staysWithData(live?.Spec ?? {})) return null
+  const starting = [declared, ...partners].filter((one) => !isAtZero(one)).map(nameIn)
+  if (facts.services.some(({ Spec }) => isAtZero(Spec) && starting.includes(nameIn(Spec)))) return null
+  const volumes = localVolumesOf(declared).filter((volume) => live === undefined || localVolumesOf(live.Spec).includes(volume))
+  // A new service beside a partner takes no service's place.
+  if (volumes.length === 0 || (live === undefined && partners.length > 0)) return null
+  const ids = live === undefined ? volumeNodes(volumes, facts) : dataNodes(live, facts)
+  const withData = nodesIn(facts).filter(({ id }) => ids.includes(id))
+  const origin = facts.lastRuns.flatMap(({ volume, move }) => (volumes.includes(volume) ? (move?.origin ?? []) : []))
+  const withCopy = nodesIn(facts).filter(({ id }) => origin.includes(id))
+  if (withData.length === 0 || admittedNodes(declared, [...withData, ...withCopy]).length > 0) return null
+  const where = `its data (${volumes.join(', ')}) is on node ${nodeNames(ids, facts)}, which its new constraints exclude`
+  return `service ${nameIn(declared)} would start empty, because ${where}: admit that node, or first commit replicas: 0 and copy the data`
+}
+
 /** Why a bound service cannot run, with both ways out; null while its node accepts tasks. */
 export const whyAway = (live: JsonMap, locations: VolumeLocations): string | null => {
   const id = staysWithData(live) ? boundNode(live) : undefined
@@ -135,6 +182,10 @@ export const whyAway = (live: JsonMap, locations: VolumeLocations): string | nul
   const node = nodes.find((one) => one.id === id)
   const waits = `it waits for node ${nodeNames([id], locations)}, which has its data`
   const move = `copy the data to another node and ${nameNodeText}`
+  const hostname = entriesIn(locations).find((one) => one.id === id)?.hostname ?? locations.hostnames?.get(id)
+  const rejoined = node === undefined ? nodes.find((one) => one.hostname === hostname) : undefined
+  if (rejoined !== undefined)
+    return `${waits} but has left the Swarm and rejoined with the new id ${rejoined.id}: if it kept its disk, commit "node.hostname == ${rejoined.hostname}" in the service's deploy.placement.constraints`
   if (node === undefined) return `${waits} but has left the Swarm: ${move}, also if the machine has rejoined`
   if (node.state !== 'ready') return `${waits} but is ${node.state}: bring the node back, or ${move}`
   if (node.availability !== 'active')

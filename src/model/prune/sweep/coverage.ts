@@ -65,6 +65,11 @@ export const targetNodes = (recorded: readonly RecordedNode[], current: Read<rea
 
 const notAsked = (now: SwarmNode | null): { coverage: Coverage; why: string } => {
   if (now === null) return { coverage: 'left', why: 'the node has left the Swarm' }
+  if (now.rejoinedAs !== undefined)
+    return {
+      coverage: 'down',
+      why: `the node is down, and the newer node ${now.rejoinedAs} has its hostname: if the machine has rejoined, run "docker node rm ${now.id}"`,
+    }
   if (now.state !== 'ready') return { coverage: 'down', why: `the Swarm reports the node as ${now.state}` }
   if (now.availability !== 'active')
     return { coverage: 'drained', why: `the node's availability is ${now.availability}, so it runs no tasks` }

@@ -31,6 +31,19 @@ export interface SwarmNode {
   hostname: string
   state: 'ready' | 'down' | 'unknown' | 'disconnected'
   availability: 'active' | 'pause' | 'drain'
+  /** It is down, and the newer entry with this id has its hostname. That may be another machine, so prune never relies on it. */
+  rejoinedAs?: string | undefined
+}
+
+/** A machine that leaves the Swarm and joins again gets a new id, and its old entry stays listed as down. */
+export const rejoinedAs = <Node extends { id: string; hostname: string; state: string; createdAt: string }>(
+  node: Node,
+  nodes: readonly Node[],
+): string | undefined => {
+  if (node.state !== 'down') return undefined
+  const namesakes = nodes.filter(({ hostname }) => hostname === node.hostname)
+  const newest = namesakes.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt)).at(-1)
+  return newest === node ? undefined : newest?.id
 }
 
 /** Shows a node by its hostname, which is never used as a key. */

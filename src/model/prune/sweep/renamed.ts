@@ -1,6 +1,7 @@
 /** Recognizes a renamed release. Its volumes get new names, so it starts empty and looks healthy. */
 import type { JsonMap } from '../document.ts'
 import { repositoryOf } from '../image.ts'
+import { localDataOf } from '../swarm/binding.ts'
 import { volumeMountsOf } from '../swarm/volume-mounts.ts'
 
 interface Stack {
@@ -43,3 +44,21 @@ export const volumesMergedAway = (dropped: Stack, receiver: Stack, created: read
   )
   return [...new Set(matched.map(({ name }) => name))]
 }
+
+const withData = ({ release, services }: Stack): Stack => ({
+  release,
+  services: services.filter((one) => localDataOf(one) !== 'disposable'),
+})
+
+/**
+ * Why a release that was never deployed would start empty in place of others.
+ * @param dropped the application's undeclared releases, with their live services
+ */
+export const renamedReleaseTexts = (added: Stack, dropped: readonly Stack[]): string[] =>
+  dropped.flatMap((one) => {
+    const volumes = volumesLeftBehind(withData(one), withData(added)).join(', ')
+    if (volumes === '') return []
+    return [
+      `release ${added.release} would start empty in place of the undeclared release ${one.release}, whose data is in ${volumes}: to keep the data, restore the release's name, or give the new volumes those names with "name:"`,
+    ]
+  })
