@@ -52,7 +52,7 @@ const releaseOnly = [
   'test/providers/docker/{engines,pull}.test.ts',
   'test/prune/loop/real-{adoption,swarm}.test.ts',
   'test/action/ssh.test.ts',
-  'test/prune/sweep/real-{binding,data,remedies,rollout,swarm,wanted}.test.ts',
+  'test/prune/sweep/real-{binding,data,remedies,rollout,swarm,waits,wanted}.test.ts',
   'test/prune/sweep/upgrade.test.ts',
 ]
 
