@@ -20,7 +20,10 @@ const entries = (key: RegExp, required: string[], properties: Record<string, Sch
 
 const duration = (description: string): Schema => ({ type: ['string', 'number'], description })
 const sweepPolicy = {
-  mode: { enum: sweepModes, description: 'Whether orphans are reported or deleted, or sweeps are off.' },
+  mode: {
+    enum: sweepModes,
+    description: 'Whether orphans are reported, deleted after an approval or deleted automatically, or sweeps are off.',
+  },
   interval: duration('How often each backend is swept, such as 15m.'),
   grace: duration('How long an orphan must stay unchanged before it is deleted.'),
 }

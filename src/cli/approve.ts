@@ -10,6 +10,7 @@ import type { PlanView } from '../model/wire/index.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { describePlan } from './output/plan-text.ts'
 import { noProject } from '../model/sweep/plans.ts'
+import { isDeletedByPlan } from '../model/status/plan.ts'
 
 /** @throws CliError exit 2 without a reason, which later audits of the deletions need */
 export const approvalReason = (value: unknown): string => {
@@ -22,8 +23,8 @@ export const approve = async (client: Client, hash: string, reason: string): Pro
 
 export const approvedText = (plan: PlanView): string =>
   plan.project === noProject
-    ? `Approved ${counted(plan.removals.length, 'removal')}. Deletion starts after the quarantine; resources that change before then are skipped.\nFollow progress: leasehold swarm status\n`
-    : `Approved ${counted(plan.removals.length, 'removal')} on backend ${plan.project}/${plan.backend} and requested a sweep. Resources that changed since planning are skipped.\nFollow progress: leasehold plans ${shortPlanId(plan.id)}\n`
+    ? `Approved ${counted(plan.removals.filter(isDeletedByPlan).length, 'removal')}. Deletion starts after the quarantine; resources that change before then are skipped.\nFollow progress: leasehold swarm status\n`
+    : `Approved ${counted(plan.removals.filter(isDeletedByPlan).length, 'removal')} on backend ${plan.project}/${plan.backend} and requested a sweep. Resources that changed since planning are skipped.\nFollow progress: leasehold plans ${shortPlanId(plan.id)}\n`
 
 /**
  * Shows the pending plans, and requires typing the hash, because people answer "y" without reading. @throws CliError exit 2 without a

@@ -1,6 +1,5 @@
 /** `leasehold findings`: orphans, and problems that need review. */
 import type { Command } from 'commander'
-import { counted } from '../lib/counted.ts'
 import { findingCodes } from '../model/codes.ts'
 import type { FindingView } from '../model/wire/index.ts'
 import { approvalReason } from './approve.ts'
@@ -9,7 +8,6 @@ import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from './support/report-options.ts'
-import type { Column } from './output/table.ts'
 import { relative, stateStyle } from './output/text.ts'
 
 /** Shows a resource by its key, because its name is user-controlled and a copy has the same one. */
@@ -22,13 +20,8 @@ const limit = 500
 const eligible = ({ quarantine: one }: FindingView, nowMs: number): string | null =>
   one && (Date.parse(one.eligibleAt) > nowMs ? relative(one.eligibleAt, nowMs) : 'grace period over')
 
-const quarantineColumns = (nowMs: number): Column<FindingView>[] => [
-  {
-    title: 'QUARANTINE',
-    cell: ({ quarantine: one }) => one && `${counted(one.timesSeen, 'sweep')}, started ${relative(one.since, nowMs)}`,
-  },
-  { title: 'ELIGIBLE', cell: (one) => eligible(one, nowMs) },
-]
+/** Also in a pipe, so that a message follows its row. */
+const widest = 140
 
 const defineFindings = (command: Command, cli: Cli): void => {
   const codes = Object.keys(findingCodes)
@@ -73,15 +66,13 @@ const defineFindings = (command: Command, cli: Cli): void => {
           style: (one) => stateStyle(one.state),
         },
         { title: 'TARGET', cell: targetText },
-        { title: 'REASON', cell: (one) => one.reason },
         { title: 'FIRST SEEN', cell: (one) => relative(one.firstSeenAt, now) },
-        { title: 'LAST SEEN', cell: (one) => relative(one.lastSeenAt, now) },
-        { title: 'TIMES', cell: (one) => one.timesSeen, align: 'right' },
-        ...(hasQuarantines ? quarantineColumns(now) : []),
+        ...(hasQuarantines ? [{ title: 'ELIGIBLE', cell: (one: FindingView) => eligible(one, now) }] : []),
         ...unknownColumn(findings),
-        { title: 'MESSAGE', cell: (one) => one.message },
+        { title: 'MESSAGE', cell: (one) => [one.message, one.backstop].filter(Boolean).join(' Backstop: ') },
       ],
       await emptyText(flags, findings, filter, { none: `no ${kind}s`, one: kind }, () => read({})),
+      widest,
     )
     sayUnknown(cli, findings)
     if (hasQuarantines && !flags.json) cli.say('"leasehold explain ID" shows when an orphan will be deleted, or what blocks that')

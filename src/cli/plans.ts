@@ -26,7 +26,7 @@ export const define = (command: Command, cli: Cli): void => {
     .command('cancel')
     .summary('Cancel a plan')
     .description(
-      'Cancel a waiting or approved plan. Pending deletions never start, and removals that have not called the provider yet are closed. Their resources become orphans again. Those that exceeded a limit keep waiting for approval, and the others restart quarantine. Deletions that already called the provider continue; "leasehold freeze" pauses those.',
+      'Cancel a waiting or approved plan. Pending deletions never start, and removals that have not called the provider yet are closed. Their resources become orphans again. Those that needed approval keep waiting for it, and the others restart quarantine. Deletions that already called the provider continue; "leasehold freeze" pauses those.',
     )
     .argument('<hash>', 'plan ID, or at least 12 characters of its hash')
     .option('--reason <text>', 'reason for the audit log (required)')

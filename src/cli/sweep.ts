@@ -8,7 +8,8 @@ import { ApiError, type Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { dismissedIn, findingsForPerson, personText } from './output/review-findings-text.ts'
 import { describePlan } from './output/plan-text.ts'
-import { describeSweep, reviewCount } from './output/sweep-text.ts'
+import { reviewCount } from '../model/status/sweep.ts'
+import { describeSweep } from './output/sweep-text.ts'
 import { defineList, defineShow } from './sweeps.ts'
 
 /** The coordinator answers within 55 s, with what is known; a dry run answers when its listing has ended. */

@@ -6,8 +6,9 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 import { dismissedIn } from './output/review-findings-text.ts'
-import { describeSweep, outcomeStyle, outcomeText } from './output/sweep-text.ts'
+import { describeSweep, outcomeStyle } from './output/sweep-text.ts'
 import { relative } from './output/text.ts'
+import { sweepStatus } from '../model/status/sweep.ts'
 
 const took = (one: SweepView): string =>
   one.startedAt === null || one.endedAt === null ? '' : briefDuration(Date.parse(one.endedAt) - Date.parse(one.startedAt))
@@ -42,7 +43,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     const query = { backend: flags['backend'] as string, project: project as string, limit: flags['limit'] as number }
     const { sweeps } = await client.get<{ sweeps: SweepView[] }>('/v1/sweeps', { query })
     const dismissed = await dismissedIn(client, flags['json'] === true ? [] : sweeps)
-    const outcome = (one: SweepView): string => outcomeText(one, false, dismissed.get(one))
+    const outcome = (one: SweepView): string => sweepStatus(one, false, dismissed.get(one)).text
     const now = cli.io.now()
     cli.list(
       flags,

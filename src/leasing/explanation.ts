@@ -8,7 +8,9 @@ import type { ExplanationView, ForecastView, MachineView } from '../model/wire/i
 /** A resource without a record is looked up at its provider, which may take a listing. */
 const deadlineMs = 90_000
 
-export const readExplanation = async (session: Session, key: string, query: { recordsOnly?: true } = {}): Promise<ExplanationView> => {
+type ExplainQuery = { recordsOnly?: true; afterLift?: string | undefined; afterStop?: string | undefined }
+
+export const readExplanation = async (session: Session, key: string, query: ExplainQuery = {}): Promise<ExplanationView> => {
   if (session.direct) return session.direct.explain(key, autoCleanupMs(session))
   return (await session.client.get<{ explanation: ExplanationView }>(`/v1/explain/${segment(key)}`, { deadlineMs, query })).explanation
 }

@@ -75,9 +75,9 @@ export const aliasesOf = async ({ db }: Session, nativeId: string): Promise<stri
     .limit(20)
     .execute()
   const suffix = `%/${nativeId.replace(/[!%_]/g, '!$&')}`
-  const open = sql<{ target_id: string }>`select target_id from findings
-    where state = 'open' and target_type = 'resource' and target_id like ${suffix} escape '!' limit 20`
-  const { rows } = await open.execute(db)
+  const reported = sql<{ target_id: string }>`select distinct target_id from findings
+    where target_type = 'resource' and target_id like ${suffix} escape '!' limit 20`
+  const { rows } = await reported.execute(db)
   return [...boxes.flatMap(({ id, lease_id: lease }) => (lease === null ? [id] : [id, lease])), ...rows.map((row) => row.target_id)]
 }
 
@@ -189,3 +189,14 @@ export const expireEventsAfter = async (
   })
   return last.id
 }
+
+export const lastEventAbout = ({ db }: Session, targetId: string, code: string): Promise<EventRow | undefined> =>
+  db
+    .selectFrom('event_targets')
+    .innerJoin('events', 'events.id', 'event_targets.event_id')
+    .selectAll('events')
+    .where('event_targets.id', '=', targetId)
+    .where(sql`events.code || ''`, '=', code)
+    .orderBy('events.at', 'desc')
+    .orderBy('events.id', 'desc')
+    .executeTakeFirst()

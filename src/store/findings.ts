@@ -185,7 +185,8 @@ export interface FindingFilter {
   project: string | null
   /** The project's accounts. Findings without a project are included if they apply to one of these, or to all accounts. */
   scopes?: ReadonlySet<string>
-  state: 'open' | 'resolved' | null
+  /** `dismissed`: hidden by an operator, while its cause remains. */
+  state: 'open' | 'resolved' | 'dismissed' | null
   /** Filter by the state that users see. */
   dismissedAsResolved?: boolean
   /** Missing or empty: all codes. */
@@ -210,6 +211,7 @@ const ofProject = (project: string, scopes: ReadonlySet<string> | undefined) => 
 }
 
 const inState = ({ state, dismissedAsResolved }: FindingFilter): RawBuilder<boolean> => {
+  if (state === 'dismissed') return sql`(state = 'open' and dismissed_at is not null)`
   if (dismissedAsResolved !== true) return sql`state = ${state}`
   return state === 'open' ? sql`(state = 'open' and dismissed_at is null)` : sql`(state = 'resolved' or dismissed_at is not null)`
 }

@@ -1,6 +1,6 @@
 /** Deletion plans and their states. */
-import type { Selectable } from 'kysely'
-import { forUpdate } from './bulk.ts'
+import { sql, type Selectable } from 'kysely'
+import { among, forUpdate } from './bulk.ts'
 import type { PlansTable } from './schema/sweeps.ts'
 import type { Session, Tx } from './store.ts'
 
@@ -20,6 +20,8 @@ export interface PlanFilter {
   project: string | null
   backend: string | null
   state: PlanRow['state'] | null
+  /** Only plans that are waiting or approved, or have one of these ids. */
+  openOr?: readonly string[]
   limit: number
 }
 
@@ -31,6 +33,9 @@ export const listPlans = (session: Session, filter: PlanFilter): Promise<PlanRow
     .$if(filter.project !== null, (query) => query.where('project', '=', filter.project as string))
     .$if(filter.backend !== null, (query) => query.where('backend', '=', filter.backend as string))
     .$if(filter.state !== null, (query) => query.where('state', '=', filter.state as PlanRow['state']))
+    .$if(filter.openOr !== undefined, (query) =>
+      query.where(sql<boolean>`(state in ('waiting', 'approved') or id in ${among(session, filter.openOr ?? [])})`),
+    )
     .orderBy('seen_at', 'desc')
     .orderBy('id')
     .limit(filter.limit)

@@ -7,6 +7,9 @@ import { inProject, type HourlySum } from './costs.ts'
 import type { Session } from './store.ts'
 import { ownersCalled } from './owner-names.ts'
 
+/** A hold keeps a released box from being wiped for its fleet. */
+const isWipeHeld = sql`(i.wiping_since is not null and exists (select 1 from holds h where h.removed_at is null
+  and h.target_id in (i.id, s.id, a.project, a.scope, i.provider || '/' || a.location || '/' || a.native_id)))`
 const kind = sql`case
   when i.host_zone is not null then 'host'
   when i.state in ('terminating', 'terminated') or a.id <> coalesce(i.attempt_id, '') then
@@ -14,10 +17,11 @@ const kind = sql`case
       then 'held' else 'deleting' end
   when s.state in ('provisioning', 'active') then 'lease'
   when s.release_deletes = 0 then 'retained'
+  when ${isWipeHeld} then 'held'
   when i.fleet is not null then 'pool'
   else 'deleting' end`
-/** A fleet's machine belongs to its lease only while that is live or retains it. */
-const ofLease = sql`(s.id is not null and (i.fleet is null or s.state in ('provisioning', 'active') or s.release_deletes = 0))`
+/** A fleet's machine belongs to its lease only while that is live, retains it or is held. */
+const ofLease = sql`(s.id is not null and (i.fleet is null or s.state in ('provisioning', 'active') or s.release_deletes = 0 or ${isWipeHeld}))`
 const owner = sql`case when ${ofLease} then s.owner else 'fleet:' || i.fleet end`
 
 /** What was created before a fork belongs to the other installation. */
@@ -58,6 +62,13 @@ export const countLiveLeases = async ({ db }: Session, project: string | null): 
   const query = sql<{
     n: number
   }>`select count(*) as n from leases s where state in ('provisioning', 'active') and ${inProject('s', project)}`
+  return (await query.execute(db)).rows[0]?.n ?? 0
+}
+
+/** An expired lease stays `active` until the first delete call, which a hold can delay for good. */
+export const countExpiredActive = async ({ db }: Session, project: string | null): Promise<number> => {
+  const query = sql<{ n: number }>`select count(*) as n from removals r cross join leases s
+    where r.state not in ('gone', 'gave-up', 'closed') and s.id = r.lease_id and s.state = 'active' and ${inProject('s', project)}`
   return (await query.execute(db)).rows[0]?.n ?? 0
 }
 

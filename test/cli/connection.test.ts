@@ -216,7 +216,7 @@ describe('leasehold admin config', () => {
   })
 
   it.each([
-    [{ LEASEHOLD_ORPHAN_CLEANUP_MODE: 'purge' }, /LEASEHOLD_ORPHAN_CLEANUP_MODE: must be report, delete or off, not "purge"/],
+    [{ LEASEHOLD_ORPHAN_CLEANUP_MODE: 'purge' }, /LEASEHOLD_ORPHAN_CLEANUP_MODE: must be report, approve, delete or off, not "purge"/],
     [{ LEASEHOLD_SIMULATED_ORPHAN_SWEEP_GRACE_SECONDS: 'soon' }, /LEASEHOLD_SIMULATED_ORPHAN_SWEEP_GRACE_SECONDS/],
   ])('refuses %j, in config and in serve, with exit 2', async (environment, message) => {
     for (const command of [['admin', 'config'], ['serve']]) {

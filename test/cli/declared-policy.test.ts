@@ -35,7 +35,7 @@ it.each([
 it.each([
   ['limitPerSwep: 3\n', /:1: unknown key "limitPerSwep"; did you mean "limitPerSweep"\?\n$/],
   ['sweeps:\n  mode: report\n  grase: 1h\n', /:3: sweeps is invalid: unknown key "grase"; did you mean "grace"/],
-  ['sweeps: { mode: remove }\n', /mode must be report, delete or off/],
+  ['sweeps: { mode: remove }\n', /mode must be report, approve, delete or off/],
   ['sweeps: { grace: soon }\n', /grace must be a duration/],
   ['sweeps: { providers: { awz: { mode: report } } }\n', /unknown key "awz"; did you mean "aws"/],
   [

@@ -102,7 +102,7 @@ const situations: [name: string, arrange: (w: SweepWorld) => Promise<string>, re
       return sweptOrphan(w)
     },
     /^Will be stopped.* by its backstop.*will not be deleted .*"report"/,
-    /LEASEHOLD_ORPHAN_CLEANUP_MODE=delete/,
+    /LEASEHOLD_ORPHAN_CLEANUP_MODE=approve/,
   ],
   [
     'an orphan in a waiting plan',

@@ -1,6 +1,6 @@
 /** The commands of sweeps against the real engine through its API. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { outcomeText } from '../../src/cli/output/sweep-text.ts'
+import { sweepStatus } from '../../src/model/status/sweep.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import type { RemovalView } from '../../src/model/wire/removals.ts'
 import type { ExplanationView, FindingView, SweepView } from '../../src/model/wire/index.ts'
@@ -147,10 +147,8 @@ describe('sweep, orphans, sweeps and explain', () => {
   it('findings lists what sweeps found with its quarantine, narrowed by code', async () => {
     const { status, out, err } = await box.run(['findings'])
     expect([status, err]).toEqual([0, expect.stringContaining('leasehold explain ID')])
-    expect(out).toMatch(/^ID +CODE +STATE +TARGET +REASON +FIRST SEEN +LAST SEEN +TIMES +QUARANTINE +ELIGIBLE +MESSAGE$/m)
-    expect(out).toMatch(
-      new RegExp(`^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1 sweep, started .* ago +grace period over `, 'm'),
-    )
+    expect(out).toMatch(new RegExp(`^fd_\\w+ +orphan +open +${key} .* ago +grace period over\\n +message: Left over`, 'm'))
+    expect(Math.max(...out.split('\n').map(({ length }) => length))).toBeLessThanOrEqual(140)
     expect(await json<FindingView[]>('findings', '--code', 'contradiction')).toEqual([])
     expect(await json<FindingView[]>('findings', '--code', 'orphan', '--state', 'all')).toHaveLength(1)
     expect((await box.run(['findings', '--code', 'missing'])).err).toContain('1 open finding in total')
@@ -258,7 +256,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(out).toMatch(new RegExp(`^${sweep?.id} +default/local +unsettled, 1 orphan +report .* 1 +1/1 complete +0 +`, 'm'))
     const one = await box.run(['sweep', 'show', sweep?.id ?? ''])
     expect(one.out).toContain('COVERAGE')
-    expect(await json<SweepView>('sweep', 'show', sweep?.id ?? '')).toEqual(sweep)
+    expect(await json<SweepView>('sweep', 'show', sweep?.id ?? '')).toEqual({ ...sweep, found: [expect.objectContaining({ target: key })] })
     expect((await box.run(['sweep', 'show', 'sw_none'])).status).toBe(4)
   })
 
@@ -311,7 +309,7 @@ describe('sweep, orphans, sweeps and explain', () => {
   it('a sweep is not called clean above anything that needs review', async () => {
     const [stored] = await json<SweepView[]>('sweep', 'list', '--limit', '1')
     const headline = (verdicts: SweepView['verdicts'], needsReview: boolean): string =>
-      outcomeText({ ...(stored as SweepView), outcome: 'clean', verdicts, forReview: undefined }, needsReview)
+      sweepStatus({ ...(stored as SweepView), outcome: 'clean', verdicts, forReview: undefined }, needsReview).text
     expect(headline({ 'foreign.unknown-ref': 2 }, false)).toBe('clean')
     expect(headline({}, true)).toBe('completed')
     expect(headline({ 'contradiction.tags-only': 1, 'orphan.owner-ended': 2 }, false)).toBe('completed, 2 orphans, 1 group needs review')

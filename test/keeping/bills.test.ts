@@ -323,8 +323,7 @@ it('shows one plan once, although two backends of its account sweep', async () =
   await e.sweep(3)
   expect(await readReviewGroups(context, root)).toMatchObject([{ code: 'plan-waiting', findings: 1, moreSubjects: 9 }])
   const cli = await cliOn(e)
-  const [{ command }] = await cli.queue()
-  expect(await cli.run(command.replace('leasehold ', ''))).toMatchObject({ status: 0 })
+  expect(await cli.run(stepIn(await explained(cli), 'plans approve').replace(/ +\(.*/, ''))).toMatchObject({ status: 0 })
   expect(await cli.queue()).toEqual([])
 })
 

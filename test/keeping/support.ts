@@ -3,7 +3,9 @@ import { addHold, discardKept, getKeeping } from '../../src/engine/admin/index.t
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import { stepText } from '../../src/model/explain/next-step.ts'
+import { drain } from '../support/drain.ts'
 import { root } from '../support/engine.ts'
+import { until } from '../support/until.ts'
 
 export const never = new AbortController().signal
 export const short = { ttlSeconds: 600, idleTimeoutSeconds: 600 }
@@ -39,4 +41,14 @@ export const wrapProvider = (e, methodsFor) => {
 export const discardNow = async ({ engine: { context } }, key, actor = root) => {
   const { fingerprint } = await getKeeping(context, actor, key, never)
   return discardKept(context, actor, key, { fingerprint, reason: 'seen' }, never)
+}
+/** Runs a manual engine until a command that waits for it, such as `sweep`, has ended. */
+export const whileDraining = async (e, running) => {
+  let hasEnded = false
+  const ended = running.finally(() => (hasEnded = true))
+  await until(async () => {
+    await drain(e.engine)
+    return hasEnded
+  }, 'the command has ended')
+  return ended
 }

@@ -25,7 +25,7 @@ it.each<[Partial<ReviewFacts>, string]>([
   [{ code: 'removal-stuck', removal: { id: 'rm_1', fingerprint: null } }, 'leasehold explain fd_1'],
   [{ code: 'host-idle' }, 'leasehold admin hosts release lh_1'],
   [{ code: 'missing' }, 'leasehold findings resolve fd_1 --reason TEXT'],
-  [{ code: 'plan-waiting', plan: 'pl_0123456789abcdef' }, 'leasehold plans approve pl_0123456789ab --reason TEXT'],
+  [{ code: 'plan-waiting', plan: 'pl_0123456789abcdef' }, 'leasehold plans pl_0123456789ab'],
   [{ removal: { id: 'rm_1', fingerprint: null } }, 'leasehold admin removals close rm_1 --reason TEXT'],
   [
     { removal: { id: 'rm_1', fingerprint: '0123456789abcdef' } },

@@ -116,7 +116,7 @@ export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
         summary: 'List findings, last seen first',
         tags,
         querystring: closed({
-          state: may(oneOf(['open', 'resolved'])),
+          state: may(oneOf(['open', 'resolved', 'dismissed'], { description: '`dismissed`: the resolved ones whose cause remains.' })),
           disposition: may(described(oneOf([...dispositions]), 'Only the open findings with this disposition.')),
           ...findingFilters,
           ...reportFilters,

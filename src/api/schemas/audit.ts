@@ -208,6 +208,7 @@ export const ReceiptRemoval = component(
   {
     removalID: text(),
     state: oneOf(removalStates),
+    result: may(text({ description: 'The verdict in a sentence, for display only.' })),
     verdict: oneOf(['deleted', 'hidden', 'gone', 'already-absent', 'called', 'not-called', 'unknown'], {
       description:
         'deleted: a call was accepted, and absence is verified; hidden: the provider hid the resource instead of deleting it; gone: calls were made, none is known to have been accepted, and absence is verified; already-absent: absence is verified without any call; called: calls were made, and nothing is verified; not-called: no call was made; unknown: some of its audit records are missing.',

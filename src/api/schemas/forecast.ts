@@ -8,6 +8,10 @@ const list = (description: string) => Type.Array(text(), { description })
 
 export const steps = Type.Array(Type.Object({ command: textOrNull(), text: text() }))
 
+export const backstopNote = text({
+  description: "When the orphan's backstop stops or destroys it, for display only; missing if it has none.",
+})
+
 const block = Type.Object({
   kind: text({ description: codes(blockKinds) }),
   id: textOrNull({ description: 'The plan that needs approval, or the sweep mode.' }),
@@ -39,6 +43,8 @@ export const Forecast = component(
     deletion: may(
       described(orNull(deletion), 'The first deletion that has a time and depends on no person or repair; null if there is none.'),
     ),
+    blocked: may(textOrNull({ description: 'The blocks that only a person lifts, for display only.' })),
+    backstop: may(textOrNull({ description: 'When the backstop stops or destroys the machine, for display only.' })),
     ends: Type.Array(end, { description: 'The first end comes first.' }),
     standing: textOrNull({ description: `Why Leasehold has no deletion scheduled: ${codes(standings)}` }),
     remaining: list('If the machine is gone: the resources that the forecast is about.'),

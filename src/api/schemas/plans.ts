@@ -1,7 +1,23 @@
 /** Removal plans and their approval. */
 import { Type } from 'typebox'
 import { planStates } from '../../model/sweep/plans.ts'
-import { closed, component, described, limit, may, oneOf, ref, shownStatus, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
+import { backstopNote } from './forecast.ts'
+import {
+  closed,
+  component,
+  described,
+  flag,
+  limit,
+  may,
+  oneOf,
+  ref,
+  shownStatus,
+  text,
+  textOrNull,
+  time,
+  timeOrNull,
+  whole,
+} from './kinds.ts'
 
 export const planBody = closed({
   backend: may(textOrNull({ minLength: 1, maxLength: 100, description: 'Missing or null: all backends of the project.' })),
@@ -11,6 +27,7 @@ export const planQuery = closed({
   project: may(text({ minLength: 1, description: 'Filter by project.' })),
   backend: may(text({ minLength: 1, description: 'Filter by backend.' })),
   state: may(oneOf(planStates, { description: 'Filter by state.' })),
+  open: may(flag({ description: 'Only plans that can still be approved or cancelled.' })),
   limit: limit(),
 })
 export const planId = closed({ id: text({ minLength: 1, description: 'The plan id, or at least the first 12 characters of its hash.' }) })
@@ -45,6 +62,7 @@ export const PlannedRemoval = component(
     why: may(text({ description: 'Why it may be deleted; missing in plans of older versions.' })),
     proof: Type.Array(text(), { description: 'The evidence for the verdict.' }),
     status: may(described(shownStatus, 'What blocks its deletion, or the outcome. Older versions omit it.')),
+    backstop: may(backstopNote),
   },
   'One resource group that the plan deletes. The group is dropped from the plan if it changes before its removal starts.',
 )
@@ -78,6 +96,8 @@ export const Plan = component(
         description: 'For a newly approved plan, what currently blocks its removals. For an outdated one, the plan that replaces it.',
       }),
     ),
+    successorID: may(text({ description: 'For an outdated plan, the one that waits now.' })),
+    lastCancelled: may(text({ description: 'For a plan that waits again: who cancelled it last, when and why. For display only.' })),
     oursInScope: whole({ description: 'The number of managed resource groups in the account at planning time.' }),
     madeBy: text(),
     madeByName: may(text({ description: 'Set if a person with single sign-on created it.' })),

@@ -1,7 +1,22 @@
 /** The progress of removals, and operator actions on them. */
 import { Type } from 'typebox'
 import { removalStates } from '../../model/removal/state.ts'
-import { closed, component, flag, limit, may, oneOf, ownerName, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
+import {
+  closed,
+  component,
+  flag,
+  limit,
+  may,
+  oneOf,
+  ownerName,
+  ref,
+  shownStatus,
+  text,
+  textOrNull,
+  time,
+  timeOrNull,
+  whole,
+} from './kinds.ts'
 
 export const removalQuery = closed({
   project: may(text({ minLength: 1, description: 'Filter by project.' })),
@@ -47,6 +62,7 @@ export const Removal = component(
   {
     id: text(),
     state: oneOf(removalStates),
+    status: may(shownStatus),
     version: whole(),
     project: text(),
     backend: text(),

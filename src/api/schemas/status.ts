@@ -4,6 +4,7 @@ import { money, running, sums } from './cost.ts'
 import { Stop } from './installation.ts'
 import { component, described, flag, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 import { Freeze } from './views.ts'
+import { sweepModes } from '../../model/settings/sweep.ts'
 
 export const Replica = component(
   'Replica',
@@ -54,7 +55,7 @@ export const SweepMode = component(
   'SweepMode',
   {
     provider: text(),
-    mode: oneOf(['report', 'delete', 'off']),
+    mode: oneOf(sweepModes),
     origin: text({ description: '`default`, or the variable that sets the value.' }),
     intervalSeconds: Type.Number(),
     graceSeconds: Type.Number(),

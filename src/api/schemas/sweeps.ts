@@ -3,7 +3,7 @@ import { Type, type Static } from 'typebox'
 import { findingCodes, type FindingCode } from '../../model/codes.ts'
 import { blockKinds } from '../../model/explain/forecast.ts'
 import type { ExplanationNodeView } from '../../model/wire/index.ts'
-import { Forecast, steps } from './forecast.ts'
+import { backstopNote, Forecast, steps } from './forecast.ts'
 import {
   closed,
   flag,
@@ -16,12 +16,14 @@ import {
   objectOrNull,
   oneOf,
   ref,
+  shownStatus,
   text,
   textOrNull,
   time,
   timeOrNull,
   whole,
 } from './kinds.ts'
+import { sweepModes } from '../../model/settings/sweep.ts'
 
 const project = (description: string) => may(text({ minLength: 1, description }))
 const backend = may(text({ minLength: 1, description: 'Filter by backend.' }))
@@ -41,7 +43,15 @@ export const sweepBody = closed({
 })
 export const sweepQuery = closed({ backend, project: project('Filter by project.'), limit: limit() })
 export const sweepId = closed({ id: text({ minLength: 1, description: 'The id of a sweep.' }) })
-export const explainQuery = closed({ recordsOnly: may(flag({ description: 'Call no provider, which may miss a keep label.' })) })
+export const explainQuery = closed({
+  recordsOnly: may(flag({ description: 'Call no provider, which may miss a keep label.' })),
+  afterLift: may(text({ minLength: 1, description: 'The id of a hold. Answer as if it had just been lifted; nothing changes.' })),
+  afterStop: may(
+    oneOf(['delete', 'as-leased'], {
+      description: 'Answer as if this lease had just been released, with or without `delete`; nothing changes.',
+    }),
+  ),
+})
 export const explainKey = closed({
   key: text({
     minLength: 1,
@@ -81,7 +91,12 @@ export const SweepCell = component(
 
 export const HeldBack = component(
   'HeldBack',
-  { kind: Type.Optional(oneOf(blockKinds)), what: text(), until: timeOrNull({ description: 'Null if the block does not expire.' }) },
+  {
+    kind: Type.Optional(oneOf(blockKinds)),
+    holdID: may(text()),
+    what: text(),
+    until: timeOrNull({ description: 'Null if the block does not expire.' }),
+  },
   'A condition that blocks an action; `until` null: it does not expire.',
 )
 
@@ -95,6 +110,7 @@ export const SweepOrphan = component(
     removalID: textOrNull({ description: 'The removal, once one has started.' }),
     eligibleAt: timeOrNull(),
     heldBack: Type.Array(ref(HeldBack)),
+    backstop: may(backstopNote),
   },
   'A resource whose ownership is verified by two independent facts and that is no longer needed.',
 )
@@ -107,6 +123,7 @@ const plan = objectOrNull(
     waiting: whole({ description: 'How many more wait.' }),
     why: textOrNull(),
     whatToDo: textOrNull(),
+    freesItself: may(flag({ description: 'It waits only for room in the daily limit.' })),
   },
   'The deletions planned within the limits; null: none. For a dry run in report mode: what delete mode would do.',
 )
@@ -143,7 +160,7 @@ export const Sweep = component(
     backend: text(),
     provider: textOrNull({ description: 'null: the backend is gone.' }),
     scope: textOrNull(),
-    mode: oneOf(['report', 'delete', 'off']),
+    mode: oneOf(sweepModes),
     state: oneOf(['ended', 'pending', 'dry-run'], { description: '`pending`: requested and not finished yet.' }),
     reasons: Type.Array(text(), { description: 'What triggered the sweep.' }),
     startedAt: timeOrNull(),
@@ -163,6 +180,14 @@ export const Sweep = component(
       items: ref(SweepOrphan),
     }),
     untracked: may(untracked),
+    status: may(described(shownStatus, 'The outcome, with what the sweep found. Older versions omit it.')),
+    isFrozen: may(flag({ description: 'A freeze blocked its deletions.' })),
+    found: may(
+      Type.Array(Type.Object({ target: text(), name: text(), reason: text(), forecast: may(ref(Forecast)) }), {
+        description: 'Only when one sweep is read: up to 200 groups that it reported, each with its forecast now.',
+      }),
+    ),
+    savedPlanID: may(text({ description: 'The plan that it saved for approval, or whose approved deletions it started.' })),
   },
   'The report of one sweep of one backend.',
 )

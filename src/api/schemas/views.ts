@@ -5,7 +5,7 @@ import { leaseStates, roles, type ErrorAnswer as ErrorView } from '../../model/w
 import { errorCodes } from '../../model/errors.ts'
 import { dispositions } from '../../model/reports/disposition.ts'
 import { money, price } from './cost.ts'
-import { Forecast } from './forecast.ts'
+import { backstopNote, Forecast } from './forecast.ts'
 import {
   anything,
   component,
@@ -145,6 +145,7 @@ export const Finding = component(
     resolvedAt: timeOrNull(),
     review: Review,
     disposition: may(described(oneOf([...dispositions]), 'Of an open finding: what accounts for its resources. `review`: nothing does.')),
+    backstop: may(backstopNote),
     forecast: may(described(ref(Forecast), 'Only in a list with `forecast=true`, for open `orphan` and `protected` findings.')),
     unknown: unknowns(),
   },

@@ -9,12 +9,13 @@ import { noProject } from '../../model/sweep/plans.ts'
 const isOutdated = ({ state, warning }: PlanView): boolean => state === 'dropped' && warning !== undefined
 
 const nextStep = (plan: PlanView): string => {
+  if (plan.status?.code === 'empty') return 'Check a target: leasehold explain TARGET'
   if (plan.project === noProject && plan.state === 'waiting')
     return `Approve: leasehold swarm apply --approve ${shortPlanId(plan.id)} --reason TEXT   (resources that change before then are skipped)`
   if (plan.project === noProject) return 'Check a target: leasehold swarm explain TARGET'
   switch (plan.state) {
     case 'waiting':
-      return `Approve: leasehold plans approve ${shortPlanId(plan.id)} --reason TEXT   (needs delete mode; resources that change before then are skipped)`
+      return `Approve: leasehold plans approve ${shortPlanId(plan.id)} --reason TEXT   (needs approve or delete mode; resources that change before then are skipped)`
     case 'approved':
       return 'The next sweep starts these deletions. To start now: leasehold sweep'
     case 'begun':
@@ -35,12 +36,13 @@ export const describePlan = (cli: Cli, plan: PlanView): string => {
   const each = plan.removals.map((one) => {
     const what = [one.status?.text, one.status?.why].filter(Boolean).join(', ')
     const seen = `${one.rule}; seen ${one.timesSeen}x, first ${relative(one.firstSeenAt, now)}`
-    const proof = [one.why ?? [], one.proof]
+    const proof = [one.backstop ?? [], one.why ?? [], one.proof]
       .flat()
       .map((fact) => `      ${printable(fact)}\n`)
       .join('')
     return `  ${printable(one.target)}  ${printable(one.name)}  ${seen}${what === '' ? '' : `  [${printable(what)}]`}\n${proof}`
   })
+  const cancelled = plan.lastCancelled === undefined ? '' : `${printable(plan.lastCancelled)}\n`
   const outdated = isOutdated(plan) ? `${printable(plan.warning ?? '')}\n` : ''
-  return `${head}${outdated}${made}${approval}${each.join('')}${nextStep(plan)}\n`
+  return `${head}${outdated}${made}${cancelled}${approval}${each.join('')}${nextStep(plan)}\n`
 }

@@ -12,6 +12,7 @@ import type {
 } from '../../model/wire/audit.ts'
 import type { Cli } from '../support/cli.ts'
 import { labelled, printable, readableTimes } from './text.ts'
+import { resultText } from '../../model/status/removal.ts'
 
 const indented = (lines: readonly string[], by = '  '): string[] => lines.map((line) => `${by}${line}`)
 
@@ -127,29 +128,6 @@ export const receiptText = (receipt: ReceiptView): string[] => [
   ...(receipt.discards ?? []).map((one) => `discarded ${discardText(one)} ${sealText(one.record)}`),
   ...receipt.removals.flatMap((one) => ['', ...removalLines(one)]),
 ]
-
-const results: Record<ReceiptRemovalView['verdict'], string> = {
-  deleted: 'Deleted by Leasehold.',
-  hidden: 'Hidden by the provider, not deleted.',
-  gone: 'Gone, but it is unknown whether a Leasehold call caused it.',
-  'already-absent': 'Already gone before Leasehold requested a deletion.',
-  called: 'Deletion was requested, but is not verified.',
-  'not-called': 'Not deleted: no deletion was requested from the provider.',
-  unknown: 'Unknown: audit records are missing.',
-}
-
-const partly = 'All resources are gone. Leasehold deleted some; for those under "Unconfirmed", no delete call is confirmed.'
-
-const resultText = ({ verdict, absences, calls, proofs, resources, endedBefore }: ReceiptRemovalView): string => {
-  if (verdict === 'already-absent' && (calls.length > 0 || endedBefore !== undefined))
-    return 'Ended outside Leasehold, which deleted nothing.'
-  if (verdict === 'deleted' && absences.length === 0 && endedBefore !== undefined)
-    return 'The box had already ended. Leasehold deleted its remains.'
-  if (verdict === 'deleted' && absences.length > 0) return partly
-  const gone = new Set(proofs.map(({ resource }) => resource.immutableID))
-  const isPartial = calls.every(({ resource }) => gone.has(resource.immutableID)) && resources.some((one) => !gone.has(one.immutableID))
-  return verdict === 'called' && isPartial ? 'Partly deleted: some resources remain.' : results[verdict]
-}
 
 const mostShown = 4
 

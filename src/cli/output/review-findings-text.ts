@@ -3,7 +3,9 @@ import { counted } from '../../lib/counted.ts'
 import type { FindingView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Client } from '../support/http.ts'
-import { dismissedCount, reviewCount } from './sweep-text.ts'
+import { deletesOrphans } from '../../model/settings/sweep.ts'
+import { reviewCount } from '../../model/status/sweep.ts'
+import { dismissedCount } from './sweep-text.ts'
 import { relative } from './text.ts'
 
 const most = 500
@@ -16,7 +18,7 @@ export const findingsForPerson = async (client: Client, sweeps: readonly SweepVi
   const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query })
   // A sweep that deletes nothing lists its orphans in a table of their own.
   const concerns = (one: FindingView, { project, backend, mode }: SweepView): boolean =>
-    one.project === project && (one.backend ?? backend) === backend && (one.code !== 'orphan' || mode === 'delete')
+    one.project === project && (one.backend ?? backend) === backend && (one.code !== 'orphan' || deletesOrphans(mode))
   return findings.filter((one) => one.project === null || sweeps.some((sweep) => concerns(one, sweep)))
 }
 
@@ -47,7 +49,7 @@ export const personText = (cli: Cli, all: readonly FindingView[]): string => {
       { title: 'TARGET', cell: (one: FindingView) => one.target.id },
       { title: 'FIRST SEEN', cell: (one: FindingView) => relative(one.firstSeenAt, now) },
       { title: 'FINDING', cell: (one: FindingView) => one.id },
-      { title: 'MESSAGE', cell: (one: FindingView) => one.message },
+      { title: 'MESSAGE', cell: (one: FindingView) => [one.message, one.backstop].filter(Boolean).join(' Backstop: ') },
     ],
     findings,
   )

@@ -4,26 +4,14 @@ import { formatDuration } from '../../lib/duration.ts'
 import { triggersText } from '../../model/sweep/index.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import { untrackedReason } from '../../model/sweep/untracked-text.ts'
-import { dispositionOf } from '../../model/reports/disposition.ts'
+import { deletesOrphans } from '../../model/settings/sweep.ts'
+import { groupsForReview, sweepStatus } from '../../model/status/sweep.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { FindingView, SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import { paint, printable, relative, type Style } from './text.ts'
 
 export const outcomeStyle = (outcome: string): Style => (outcome === 'clean' ? 'green' : outcome === 'failed' ? 'red' : 'yellow')
-
-const orphanCount = ({ verdicts }: SweepView): number =>
-  Object.entries(verdicts).reduce((sum, [reason, count]) => (reason.startsWith('orphan.') ? sum + count : sum), 0)
-
-/** The report of an older version has only the reasons, so it counts every group that may need review. */
-const groupsForReview = ({ forReview, verdicts, mode }: SweepView): [reason: string, count: number][] => {
-  const mayNeedReview = (reason: string): boolean =>
-    !reason.startsWith('orphan.') &&
-    dispositionOf({ kind: 'group', verdict: { reason, until: null }, mode: mode ?? 'off', firstSeenAt: 0 }) === 'review'
-  return forReview ? Object.entries(forReview) : Object.entries(verdicts).filter(([reason]) => mayNeedReview(reason))
-}
-
-export const reviewCount = (sweep: SweepView): number => groupsForReview(sweep).reduce((sum, [, count]) => sum + count, 0)
 
 /**
  * Of the groups that `reviewCount` counts, those whose finding is dismissed.
@@ -44,18 +32,6 @@ export const dismissedCount = (sweep: SweepView, findings: readonly FindingView[
     (sum, [reason, count]) => sum + Math.min(count, dismissed.filter((one) => one.reason === reason).length),
     0,
   )
-}
-
-/** The stored outcome `clean` only means that the sweep need not be repeated soon, so it is shown only if nothing was found either. */
-export const outcomeText = (sweep: SweepView, needsReview = false, dismissed = 0): string => {
-  const [orphans, review] = [orphanCount(sweep), reviewCount(sweep) - dismissed]
-  const found = [
-    orphans > 0 && counted(orphans, 'orphan'),
-    review > 0 && `${counted(review, 'group needs', 'groups need')} review`,
-    (sweep.untracked?.count ?? 0) > 0 && `${sweep.untracked?.count} untracked`,
-    dismissed > 0 && counted(dismissed, 'dismissed finding'),
-  ].filter(Boolean)
-  return [sweep.outcome === 'clean' && (needsReview || found.length > 0) ? 'completed' : (sweep.outcome ?? 'unknown'), ...found].join(', ')
 }
 
 const reasonText = (code: string): string =>
@@ -113,13 +89,15 @@ const verdicts = (cli: Cli, sweep: SweepView): string => {
 const planText = (sweep: SweepView): string => {
   const { plan } = sweep
   const dry = sweep.state === 'dry-run'
-  if (plan === null) return sweep.mode === 'delete' || dry ? '' : `Nothing is deleted in ${sweep.mode} mode.\n`
-  const would = sweep.mode === 'delete' ? 'A real sweep would' : `Nothing is deleted in ${sweep.mode} mode. Delete mode would`
+  if (plan === null) return deletesOrphans(sweep.mode) || dry ? '' : `Sweeps delete nothing in ${sweep.mode} mode.\n`
+  const would = deletesOrphans(sweep.mode) ? 'A real sweep would' : `Sweeps delete nothing in ${sweep.mode} mode. Delete mode would`
   const why = [plan.why, plan.whatToDo].filter((one) => one !== null).join('; ')
   if (plan.kind === 'wait')
-    return `${dry ? `${would} start no deletions:` : 'No deletions started:'} plan ${shortPlanId(plan.id ?? '')} (${counted(plan.waiting, 'group')}) needs approval: ${printable(why)}\n`
+    return `${dry ? `${would} start no deletions:` : 'No deletions started:'} plan ${shortPlanId(plan.id ?? '')} (${counted(plan.waiting, 'group')}) ${plan.freesItself ? 'waits for the daily limit' : 'needs approval'}: ${printable(why)}\n`
   const lines = plan.removals.map((target) => `  ${printable(target)}\n`).join('')
-  return `${dry ? `${would} start deleting` : 'Started deleting'} ${counted(plan.removals.length, 'group')}:\n${lines}${why === '' ? '' : `${printable(why)}\n`}`
+  const frozen = sweep.isFrozen ? ', once the freeze is lifted' : ''
+  const started = sweep.isFrozen ? 'Will delete' : 'Started deleting'
+  return `${dry ? `${would} start deleting` : started} ${counted(plan.removals.length, 'group')}${frozen}:\n${lines}${why === '' ? '' : `${printable(why)}\n`}`
 }
 
 /** The plan's own text stands above the table, once. */
@@ -143,6 +121,7 @@ const orphans = (cli: Cli, rows: readonly SweepOrphanView[], planId: string | nu
           { title: 'NAME', cell: (one) => one.name },
           { title: 'REASON', cell: (one) => one.reason },
           { title: 'BLOCKED BY', cell: (one) => stateOf(one, planId, cli.io.now()) },
+          ...(rows.some(({ backstop }) => backstop) ? [{ title: 'BACKSTOP', cell: (one: SweepOrphanView) => one.backstop ?? null }] : []),
         ],
         rows,
       )
@@ -209,7 +188,7 @@ export interface SweepTextOptions {
 export const describeSweep = (cli: Cli, sweep: SweepView, { detail, findings = [], needsReview, dismissed }: SweepTextOptions): string => {
   const place = `backend ${sweep.project}/${sweep.backend}${sweep.provider === null ? '' : ` (${sweep.provider})`}`
   if (sweep.state === 'pending') return `${printable(place)}: still running; check later with "leasehold sweep list"\n`
-  const shown = outcomeText(sweep, needsReview, dismissed)
+  const shown = sweepStatus(sweep, needsReview, dismissed).text
   const outcome = paint(cli.io.colours, outcomeStyle(shown), shown)
   const rest = [planText(sweep), orphans(cli, sweep.orphans ?? [], sweep.plan?.id ?? null), untrackedText(cli, sweep)]
     .filter((part) => part !== '')

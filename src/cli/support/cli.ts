@@ -36,9 +36,9 @@ export interface Cli extends Caller {
   /** One object: as JSON, or however it is shown to people. */
   show<T>(flags: Flags, value: T, forPeople: (value: T) => string): void
   /** A list: one JSON array, or a table; an empty one says so on stderr. */
-  list<Row>(flags: Flags, rows: readonly Row[], columns: readonly Column<Row>[], empty: string): void
+  list<Row>(flags: Flags, rows: readonly Row[], columns: readonly Column<Row>[], empty: string, widest?: number): void
   fields(fields: Parameters<typeof renderFields>[0]): string
-  table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string
+  table<Row>(columns: readonly Column<Row>[], rows: readonly Row[], widest?: number): string
   /** Adds the user's `--direct`, `--url`, `--data` and `--config` to the commands that a text suggests. */
   advise(text: string): string
   /** A line for people, on stderr. */
@@ -138,15 +138,15 @@ export const createCli = (io: Io): Cli => {
       }
     },
     show: (flags, value, forPeople) => io.out(flags.json ? jsonText(value, 2) : advise(forPeople(value))),
-    list: (flags, rows, columns, empty) => {
+    list: (flags, rows, columns, empty, widest) => {
       if (flags.json) io.out(jsonText(rows, 2))
       else if (rows.length === 0) cli.say(empty)
-      else io.out(cli.table(columns, rows))
+      else io.out(cli.table(columns, rows, widest))
     },
     fields: (fields) => renderFields(fields, io.colours),
-    table: (columns, rows) => {
+    table: (columns, rows, widest) => {
       const advised = columns.map((column): typeof column => ({ ...column, cell: (row) => advise(String(column.cell(row) ?? '')) }))
-      return renderTable(advised, rows, io.colours, io.columns)
+      return renderTable(advised, rows, io.colours, io.columns ?? widest)
     },
     say,
     warn: (text) => say(`warning: ${text}`),

@@ -3,20 +3,21 @@ import { sha256 } from '../../lib/sha256.ts'
 import type { Blocker } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
 import type { ExplainInput } from '../../model/explain/sweep-outlook.ts'
-import type { PlanDecision, PlanEntry } from '../../model/sweep/limits.ts'
+import { deletesOrphans } from '../../model/settings/sweep.ts'
+import { approvalMarks } from '../../model/sweep/approval-wait.ts'
+import { waitingPlanOf, type PlanDecision, type PlanEntry } from '../../model/sweep/limits.ts'
 import { planWith } from '../../model/sweep/plans.ts'
 import { eligibleAt } from '../../model/sweep/quarantine.ts'
 import { membersOf } from '../../model/findings/evidence.ts'
 import { circuitOf } from '../../store/circuits.ts'
 import { listBackends } from '../../store/backends.ts'
 import type { FindingRow } from '../../store/findings.ts'
-import { planById } from '../../store/plans.ts'
 import { unfinishedRemovalsOf } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
 import { listSweeps } from '../../store/sweeps.ts'
 import { manualSteps } from '../remove/remaining.ts'
-import { orphanWait } from '../sweep/approval-wait.ts'
-import { loadApproved } from '../sweep/approved.ts'
+import { orphanWait, planPlace, waitingPlans } from '../sweep/approval-wait.ts'
+import { entriesOf, loadApproved } from '../sweep/approved.ts'
 import { openFindingsOf, quarantineOf } from '../sweep/findings.ts'
 import { sweepWork, type SweepWork } from '../sweep/load.ts'
 import { removalHistory } from '../sweep/plan.ts'
@@ -49,12 +50,11 @@ interface PlanInput {
   /** When the sweep begins. */
   at: number
   oursInScope: number
-  /** The refs that wait for approval. */
-  waiting: ReadonlySet<string>
+  marksOf: ReturnType<typeof approvalMarks>
 }
 
 /** The plan of a coming sweep, with every orphan that is eligible by then. */
-const planAt = async (session: Session, work: SweepWork, { scope, now, at, oursInScope, waiting }: PlanInput) => {
+const planAt = async (session: Session, work: SweepWork, { scope, now, at, oursInScope, marksOf }: PlanInput) => {
   const orphans = (await openFindingsOf(session, work, scope)).filter(({ code }) => code === 'orphan')
   const removals = await unfinishedRemovalsOf(
     session,
@@ -65,7 +65,8 @@ const planAt = async (session: Session, work: SweepWork, { scope, now, at, oursI
     const [quarantine, rule, removal] = [quarantineOf(one), storedVerdictOf(one)?.verdict.reason, stateOf.get(one.attempt_id)]
     const graceMs = work.settings.graceMs.value
     // An orphan whose quarantine has not restarted yet still needs approval.
-    const restartsAt = waiting.has(one.ref ?? '') ? now : Infinity
+    const marks = marksOf(one.ref ?? '')
+    const restartsAt = marks.awaitsApproval || marks.isBound ? now : Infinity
     const dueAt = quarantine ? eligibleAt(quarantine, graceMs) : restartsAt + graceMs
     if (!rule || (removal && removal !== 'gave-up') || dueAt > at) return []
     return [
@@ -75,7 +76,7 @@ const planAt = async (session: Session, work: SweepWork, { scope, now, at, oursI
         kind: membersOf(one)[0]?.kind ?? '',
         rule,
         fingerprint: one.fingerprint,
-        awaitsApproval: waiting.has(one.ref ?? ''),
+        ...marks,
       },
     ]
   })
@@ -95,8 +96,16 @@ const delayOf = ({ decision, granted }: Awaited<ReturnType<typeof planAt>>, row:
     if (later.length > 0)
       return { kind: 'begin', id, entries: [], later, why: 'its approval has expired, or the resource has changed since' }
   }
-  const delayed = decision.kind === 'empty' ? [] : decision.kind === 'wait' ? decision.entries : decision.later
-  return delayed.some(({ target }) => target === row.target_id) ? decision : null
+  const isOwn = ({ target }: PlanEntry): boolean => target === row.target_id
+  if (decision.kind === 'begin' && decision.later.some(isOwn)) return decision
+  const waiting = waitingPlanOf(decision)
+  return waiting?.entries.some(isOwn) ? waiting : null
+}
+
+/** The newest waiting plan that shows each orphan as it is, by target and fingerprint. */
+const savedPlanIds = async (session: Session, work: SweepWork, scope: string): Promise<Map<string, string>> => {
+  const plans = (await waitingPlans(session, planPlace(work.backend, scope))).toSorted((a, b) => a.seen_at - b.seen_at)
+  return new Map(plans.flatMap((plan) => entriesOf(plan).map(({ target, fingerprint }) => [`${target} ${fingerprint}`, plan.id])))
 }
 
 type ComingSweeps = Partial<Pick<ExplainInput, 'sweeps' | 'plan' | 'manual' | 'awaitsApproval'>>
@@ -119,25 +128,23 @@ export const comingSweeps = async (session: Session, scene: Scene, row: FindingR
     sweeps: { nextAt, intervalMs: work.settings.intervalMs.value, problems, wasPartial },
     manual: members.every((one) => one.immutableId) ? manualSteps(members, work.provider, work.config) : '',
   }
-  if (scene.mode !== 'delete') return base
+  if (!deletesOrphans(scene.mode)) return base
   const [scope, oursInScope] = [row.scope ?? '', report?.counts.oursInScope ?? 0]
-  const waiting = await once(
-    session,
-    `wait ${cleanup.id} ${scope}`,
-    async () => new Set((await orphanWait(session, work, scope, oursInScope)).keys),
+  const marksOf = await once(session, `wait ${cleanup.id} ${scope}`, async () =>
+    approvalMarks(await orphanWait(session, work, scope, oursInScope), scene.mode),
   )
-  const isWaiting = waiting.has(row.ref ?? '')
+  const marks = marksOf(row.ref ?? '')
+  const isWaiting = marks.awaitsApproval || marks.isBound
   if (row.code !== 'orphan') return { ...base, awaitsApproval: isWaiting }
   const at = Math.max(nextAt ?? now, (status.quarantine?.firstSeenAt ?? now) + work.settings.graceMs.value)
   const planned = await once(session, `plan ${cleanup.id} ${scope} ${at}`, () =>
-    planAt(session, work, { scope, now, at, oursInScope, waiting }),
+    planAt(session, work, { scope, now, at, oursInScope, marksOf }),
   )
   const plan = delayOf(planned, row)
   const isApproved = planned.granted.some(({ begin }) => begin.some(({ target }) => target === row.target_id))
   const awaitsApproval = isWaiting && !isApproved
   if (plan?.kind !== 'wait') return { ...base, plan, awaitsApproval }
   // Only a plan that a sweep has saved, and that nobody has cancelled, can be approved.
-  const id = status.plan?.kind === 'wait' ? status.plan.id : ''
-  const saved = await once(session, `saved ${id}`, () => planById(session, id))
-  return { ...base, awaitsApproval, plan: { ...plan, id: saved?.state === 'waiting' ? id : '' } }
+  const saved = await once(session, `saved ${cleanup.id} ${scope}`, () => savedPlanIds(session, work, scope))
+  return { ...base, awaitsApproval, plan: { ...plan, id: saved.get(`${row.target_id} ${row.fingerprint}`) ?? '' } }
 }

@@ -3,13 +3,13 @@ import { iso } from '../../lib/iso-time.ts'
 import { closeCommand } from '../../model/account.ts'
 import { waitText } from '../../model/budget.ts'
 import { withBlocks, type Blocker, type Cause, type Outlook } from '../../model/explain/forecast.ts'
-import { advice, enableDeleteMode, step, stopStep, type Step } from '../../model/explain/next-step.ts'
+import { advice, enableDeletion, step, stopStep, type Step } from '../../model/explain/next-step.ts'
 import { lostAccountStep } from '../../model/explain/outside-changes.ts'
 import { afterQuarantine, modeBlocks, reportOnlySteps } from '../../model/explain/sweep-outlook.ts'
 import { acceptedForMs } from '../../model/removal/after-call.ts'
 import { remedyText } from '../../model/keeping/report.ts'
 import { isUnderReview, remainingMachine } from '../../model/removal/backstop.ts'
-import { nextStep } from '../../model/removal/decide.ts'
+import { lacksApproval, nextStep } from '../../model/removal/decide.ts'
 import { isSameMember, memberText } from '../../model/removal/identity.ts'
 import type { Removal } from '../../model/removal/parse.ts'
 import { fingerprintOf, remainingOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
@@ -25,6 +25,7 @@ import { factsOf, type RemovalWork } from '../remove/load.ts'
 import { manualSteps } from '../remove/remaining.ts'
 import { checkAccount, withBackstopOf, type Scene } from './scene.ts'
 import type { Conclusion } from './types.ts'
+import { deletesOrphans } from '../../model/settings/sweep.ts'
 
 /** @param key names the receipt */
 export const deleted = (key: string, at: number | null): Outlook => ({
@@ -69,11 +70,9 @@ const exhausted = (scene: Scene, row: RemovalRow, removal: Removal, blocks: read
     verdict: 'orphan',
     reason: 'orphan.gave-up',
     text:
-      removal.kind === 'orphan'
-        ? 'The removal was dropped because the resource changed after the sweep.'
-        : 'Deletion retries are exhausted.',
+      removal.kind === 'orphan' ? 'The removal was dropped, and sweeps evaluate the resource again.' : 'Deletion retries are exhausted.',
     heldBack: [...blocks, ...modeBlocks(mode), { what: `last deletion error: ${errorOf(row)}`, until: null }],
-    outlook: { causes: [afterQuarantine(scene, 'quarantine-ends')], blocks, next: mode === 'delete' ? next : [...next, enableDeleteMode] },
+    outlook: { causes: [afterQuarantine(scene, 'quarantine-ends')], blocks, next: deletesOrphans(mode) ? next : [...next, enableDeletion] },
   }
 }
 
@@ -217,6 +216,10 @@ const blocked = (scene: Scene, row: RemovalRow, { removal, block }: Facts, block
 const answerOf = (scene: Scene, work: RemovalWork, facts: Facts): Answer => {
   const [row, { removal }, blocks] = [work.removal, facts, scene.blocksOn(work.target)]
   if (removal.phase === 'exhausted') return exhausted(scene, row, removal, blocks)
+  if (lacksApproval(facts)) {
+    const outlook = { causes: [afterQuarantine(scene, 'quarantine-ends')], blocks, next: [step('plans', 'find its plan, and approve it')] }
+    return { text: 'The deletion began without an approval, so approve mode drops it.', heldBack: blocks, outlook }
+  }
   if (work.backendMissing)
     return unreachable(scene, `backend ${row.backend} no longer exists`, advice('Add the backend again, or delete the resource manually.'))
   const reached = stoppedOf(row)?.unreached

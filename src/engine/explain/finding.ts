@@ -18,13 +18,15 @@ import type { EngineContext } from '../context.ts'
 import { concludeOwner } from './conclude.ts'
 import { concludeRemoval, deleted } from './conclude-removal.ts'
 import { comingSweeps } from './coming-sweeps.ts'
-import { blocksOfAttempt, checkAccount, loadScene, withBackstopOf, type Scene } from './scene.ts'
+import { blocksOfAttempt, checkAccount, loadScene, orphanPostponed, withBackstopOf, type Scene } from './scene.ts'
 import { explainStatus, providerOfTarget, statusesOf, subjectsOf } from './verdicts.ts'
 import { withMembers } from './member.ts'
 import { loadOwner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
 import { inventoryNodes, settingsNode } from './coverage.ts'
 import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
+import { vanishedText } from '../../model/status/plan.ts'
+import { explainUndeclared } from './undeclared.ts'
 
 const stuckRemovals = step('admin removals list --stuck', 'review the resource and the error')
 const chooseDatabase = step('admin installation', 'choose the primary database, with adopt or fork')
@@ -123,10 +125,27 @@ const absenceNode = (row: FindingRow): ExplanationNode | null =>
 /** The codes that can lead to a removal. Other findings are over once resolved, whatever happens to the resource. */
 const ofRemovals: readonly string[] = ['orphan', 'protected', 'left-behind'] satisfies FindingCode[]
 
+/** An orphan that ended without Leasehold, as by its backstop. What it left has findings of its own. */
+const concludeVanished = (row: FindingRow, { owner }: Scene, goneAt: number): Conclusion => {
+  const left = owner.findings.filter(({ code, attempt_id: id }) => ofRemovals.includes(code) && id === row.attempt_id)
+  const next = left.map(({ target_id: target }) => step(`explain ${target}`, 'check what it left'))
+  const notes = left.map(({ target_id: target, id }) => `It left ${target}, which is finding ${id}.`)
+  return {
+    verdict: 'gone',
+    reason: null,
+    text: `The resource ${vanishedText(goneAt)}.`,
+    heldBack: [],
+    outlook: { standing: 'deleted', notes, next },
+  }
+}
+
 const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion => {
   const owner = scene?.owner
   const open = owner?.removals.findLast((one) => one.attempt_id === row.attempt_id && isOpenRemoval(one.state))
   if (scene && open && ofRemovals.includes(row.code)) return concludeRemoval(scene, open)
+  const { goneAt } = readEvidence(row)
+  const wasCalled = owner?.removals.some((one) => one.attempt_id === row.attempt_id && (one.started_at ?? 0) >= row.first_seen_at)
+  if (scene && goneAt !== undefined && !wasCalled) return concludeVanished(row, scene, goneAt)
   const gone = owner?.removals.some((one) => one.state === 'gone' && one.attempt_id === row.attempt_id) === true
   return gone
     ? {
@@ -182,9 +201,11 @@ const explanationOf = (
 })
 
 const outlookOf = (row: FindingRow, next: readonly Step[], now: number): Outlook | undefined => {
-  const { plan, command } = readEvidence(row)
+  const { plan, command, freesItself } = readEvidence(row)
   if (row.code === 'scope-stranded' && command !== undefined)
     return { standing: 'no-effect', next: [lostAccountStep(command), checkAccount] }
+  if (row.code === 'plan-waiting' && freesItself)
+    return { causes: [{ condition: 'its-turn', dueAt: now }], next: [step(`plans ${plan}`, 'see when')] }
   if (row.code === 'plan-waiting' && plan !== undefined) return approvalOutlook(plan, now)
   if (row.code === 'contradiction') return outlooks.contradiction
   if (row.code === 'not-seen') return { causes: [{ condition: 'machine-missing', dueAt: now }], next }
@@ -241,6 +262,8 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const mine = owner?.project === row.project ? owner : undefined
   const scene = mine && (await loadScene(session, context, mine, now))
   const rest = mine ? ownerNodes({ ...mine, findings: mine.findings.filter((one) => one.id !== row.id) }) : []
+  const pruned = row.code === 'undeclared' ? await explainUndeclared(session, fromRow(row, [sightings(row)], [], now), row, now) : null
+  if (pruned) return pruned
   if (row.state === 'resolved') {
     const isElsewhere = owner && !mine && (await newerFindings(session)).some((one) => one.ref === ref && hasGuessedProject(one))
     const end = isElsewhere ? recordedElsewhere(row) : concludeResolved(row, scene)
@@ -290,8 +313,7 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const answer = explanationOf(row, { ...explained, tree, outlook, verdict: verdict.kind, reason: verdict.reason })
   const hasMachine = scene && (isOwn || verdict.kind === 'inFlight') && members.some(({ kind }) => kind === scene.provider?.ownerKind)
   const isNewer = verdict.reason === 'protected.newer-than-backup'
-  const isKept = attempt?.backstop === 'moved' && verdict.kind === 'protected' && verdict.reason !== 'protected.hold' && !isNewer
-  const isPostponed = isKept || attempt?.power != null
+  const isPostponed = orphanPostponed(attempt, verdict)
   const orphan = verdict.kind === 'orphan' || isNewer ? row.target_id : undefined
   return hasMachine
     ? withBackstopOf(scene, answer, {

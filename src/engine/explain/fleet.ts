@@ -17,6 +17,7 @@ import type { Owner } from './owner.ts'
 import { leaseNode } from './owner-tree.ts'
 import { once } from './shared-reads.ts'
 import { conclusionNode, node, type Explained } from './types.ts'
+import { briefDuration } from '../../lib/duration.ts'
 
 const memberNode = (
   row: InstanceRow,
@@ -129,7 +130,7 @@ export const explainFleet = async (session: Session, context: EngineContext, row
       node(
         'instance',
         row.changed_at,
-        `Target size ${row.size} on backend ${row.backend}; each box must support a TTL of ${row.ttl_seconds} s`,
+        `Target size ${row.size} on backend ${row.backend}; each box must support a TTL of ${briefDuration(row.ttl_seconds * 1000)}`,
       ),
       earlyFailures.length === 0
         ? null

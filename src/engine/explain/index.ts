@@ -34,6 +34,7 @@ import { explainBackend, explainEvent, explainHold, explainSweep } from './recor
 import { blocksOfAttempt, boundAttemptOf, loadScene, type Scene } from './scene.ts'
 import { withSigns, type GroupKey } from './signs.ts'
 import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
+import { isAction, readAfter, type Action } from './after-action.ts'
 
 const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
   fact: one.fact,
@@ -42,9 +43,9 @@ const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
   children: one.children.map(nodeView),
 })
 
-export const explanationView = (key: string, explained: Explained, now: number): ExplanationView => {
+export const explanationView = (key: string, explained: Explained, now: number, action: Action = {}): ExplanationView => {
   const { tree, outlook } = explained
-  const future = outlook && forecastOf(outlook)
+  const future = outlook && { ...forecastOf(outlook), isPreview: isAction(action) }
   const forecast = future && forecastView(future, now)
   const next = forecast?.next ?? explained.next ?? []
   // The CLI of 0.9 reads the steps of a subject without a forecast from the tree.
@@ -62,7 +63,12 @@ export const explanationView = (key: string, explained: Explained, now: number):
     ...(forecast ? { forecast } : { next: next.map(({ command, text }) => ({ command, text })) }),
     ...(files ? { files } : {}),
     tree: nodeView({ ...tree, children: [...tree.children, ...stepNodes] }),
-    heldBack: explained.heldBack.map(({ what, until, kind }) => ({ what, until: isoOrNull(until), ...(kind && { kind }) })),
+    heldBack: explained.heldBack.map(({ what, until, kind, holdId }) => ({
+      what,
+      until: isoOrNull(until),
+      ...(kind && { kind }),
+      ...(holdId && { holdID: holdId }),
+    })),
     change: changeText(next),
   }
 }
@@ -166,7 +172,7 @@ const notFound = (key: string, why: string): LeaseholdError =>
 const visible = (actor: Actor, explained: Pick<Explained, 'project'>): boolean =>
   explained.project === null ? actor.project === null : seesProject(actor, explained.project)
 
-export interface ExplainOptions {
+export interface ExplainOptions extends Action {
   /** Call no provider, which may miss a keep label and an unrecorded resource. */
   recordsOnly?: boolean | undefined
 }
@@ -228,17 +234,18 @@ export const explainSubject = async (
   actor: Actor,
   key: string,
   signal: AbortSignal,
-  { recordsOnly }: ExplainOptions,
+  options: ExplainOptions,
 ): Promise<{ explained: Explained; ref: string | null; now: number }> => {
   requireFull(actor)
+  const { recordsOnly } = options
   const now = await context.store.now()
-  const { named, explained } = await context.store.read(async (session) => {
+  const { named, explained } = await readAfter(context, actor, key, options, async (session) => {
     const found = await resolveKeyOrEnded(session, actor, key, now, 'explain')
     return { named: found, explained: await explainNamed(session, context, actor, found, now) }
   })
   if (explained) {
     if (!visible(actor, explained)) throw notFound(key, '')
-    const unverified = recordsOnly ? null : await unverifiedKey(context, named, explained, key)
+    const unverified = recordsOnly || isAction(options) ? null : await unverifiedKey(context, named, explained, key)
     const live = unverified === null ? null : await readLive(context, actor, unverified, signal)
     if (live?.kind === 'judged') return { explained: live.explained, ref: null, now: await context.store.now() }
     if (live?.kind === 'tracked' && explained.verdict !== 'gone') return explainTracked(context, actor, key, live, signal)
@@ -252,7 +259,7 @@ export const explainSubject = async (
   const meant = await (recordsOnly
     ? context.store.read((session) => findRecorded(session, actor, key))
     : findResource(context, actor, key, signal))
-  if (meant !== null && meant !== key) return explainSubject(context, actor, meant, signal, { recordsOnly })
+  if (meant !== null && meant !== key) return explainSubject(context, actor, meant, signal, options)
   if (recordsOnly) throw notFound(key, '')
   const lookup = await readLive(context, actor, key, signal)
   if (lookup.kind === 'unknown') {
@@ -275,5 +282,5 @@ export const explainKey = async (
   options: ExplainOptions = {},
 ): Promise<ExplanationView> => {
   const { explained, now } = await explainSubject(context, actor, key, signal, options)
-  return explanationView(key, explained, now)
+  return explanationView(key, explained, now, options)
 }

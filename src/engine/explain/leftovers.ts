@@ -1,6 +1,6 @@
 /** Explains the resources that remain after their machine is gone. */
 import type { Blocker } from '../../model/explain/forecast.ts'
-import { enableDeleteMode, step } from '../../model/explain/next-step.ts'
+import { enableDeletion, step } from '../../model/explain/next-step.ts'
 import { afterQuarantine, undecided } from '../../model/explain/sweep-outlook.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import { goneOf, identitiesOf } from '../../model/removal/record.ts'
@@ -8,6 +8,7 @@ import { readEvidenceOf, membersOf, type MemberSnapshot } from '../../model/find
 import { keyOfAttempt, type Owner } from './owner.ts'
 import { providerNameOf, type Scene } from './scene.ts'
 import { node, type Conclusion, type Explained } from './types.ts'
+import { deletesOrphans } from '../../model/settings/sweep.ts'
 
 const nameOf = ({ kind, nativeId }: Partial<Pick<MemberSnapshot, 'kind' | 'nativeId'>>): string => `${kind} ${nativeId}`
 
@@ -68,7 +69,7 @@ export const withUnswept = (gone: Conclusion, scene: Scene, stops: readonly Bloc
       outlook: { ...undecided(scene), remaining: ['any resource that was created with it'], next: [step('sweep', 'look for them')] },
     }
   if (tagged.length + untagged.length === 0) return gone
-  const bySweep = mode === 'delete' ? step('sweep', 'sweep now') : enableDeleteMode
+  const bySweep = deletesOrphans(mode) ? step('sweep', 'sweep now') : enableDeletion
   return {
     ...base,
     heldBack: stops,

@@ -63,8 +63,8 @@ const forecastsOf = async (context: EngineContext, actor: Actor, rows: readonly 
     const explainedOutlook = async ({ key, attemptId }: Subject): Promise<Outlook | undefined> => {
       const named = await resolveKey(session, actor, key, now).catch((error: unknown) => {
         // Two accounts have a machine of that name.
-        if (attemptId !== undefined && hasCode(error, 'bad_request')) return resolveKey(session, actor, attemptId, now)
-        throw error
+        if (!hasCode(error, 'bad_request')) throw error
+        return attemptId === undefined ? ({ kind: 'nothing' } as const) : resolveKey(session, actor, attemptId, now)
       })
       return (await explainNamed(session, context, actor, named, now))?.outlook
     }
@@ -100,6 +100,16 @@ export const withLeaseForecasts = async <Lease extends Partial<LeaseView>>(
     const forecast = forecasts.get(lease.id ?? '')
     return forecast ? { ...lease, forecast } : lease
   })
+}
+
+export const withTargetForecasts = async <Row extends { target: string }>(
+  context: EngineContext,
+  actor: Actor,
+  rows: readonly Row[],
+): Promise<(Row & { forecast: ForecastView })[]> => {
+  const subjects = rows.map(({ target }) => ({ key: target }))
+  const forecasts = await forecastsOf(context, actor, subjects)
+  return rows.map((row, at) => ({ ...row, forecast: forecasts[at] as ForecastView }))
 }
 
 /** Only open findings about an orphan, protected or not, get a forecast. */

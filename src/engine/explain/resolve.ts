@@ -24,7 +24,7 @@ import { newerFindings } from '../../store/newer.ts'
 import { existingBearers, liveBearers } from '../../store/slugs.ts'
 import { sweepById, type SweepRow } from '../../store/sweeps.ts'
 import { compare } from '../../model/sweep/group.ts'
-import { membersOf, readEvidenceOf } from '../../model/findings/evidence.ts'
+import { membersOf, readEvidence, readEvidenceOf } from '../../model/findings/evidence.ts'
 import type { Session } from '../../store/store.ts'
 import { seesProject, type Actor } from '../actor.ts'
 import { resolveSlug } from '../leases/name.ts'
@@ -248,6 +248,8 @@ const ofResource = async (session: Session, actor: Actor, key: string): Promise<
   const open = about.findLast((row) => row.state === 'open')
   if (open) return { kind: 'finding', row: open }
   const [recorded] = all
+  const last = about.at(-1)
+  if (last && (readEvidence(last).goneAt ?? 0) > (recorded?.attempt.opened_at ?? 0)) return { kind: 'finding', row: last }
   if (recorded) return resourceOf(recorded.attempt, key)
   const members = (await withMember(session, nativeId)).filter((one) => one.key === key && seesFinding(actor, one.row))
   const removals = (await awaitingRemoval(session, actor, nativeId)).filter((one) => one.key === key)

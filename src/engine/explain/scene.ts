@@ -29,6 +29,7 @@ import { sweepMarginMs, withTiming } from '../backends/timing.ts'
 import { fleetCauseOf } from './fleet.ts'
 import type { Owner } from './owner.ts'
 import type { Conclusion } from './types.ts'
+import type { Verdict } from '../../model/sweep/verdict-case.ts'
 
 export interface Scene {
   context: EngineContext
@@ -67,11 +68,21 @@ export const obstacles = (holds: readonly HoldRow[], freezes: readonly FreezeRow
   })),
   ...holds.map((one): Blocker => ({
     kind: 'hold',
+    holdId: one.id,
     what: `hold ${one.id} on ${one.target_type === 'instance' ? 'box record' : one.target_type} ${one.target_id}: ${one.reason} (by ${one.created_by})`,
     until: one.until_at,
     lift: step(`hold remove ${one.id}`, 'allow deletion'),
   })),
 ]
+
+/** Returns the holds and freezes that block a target. */
+export const blocksAmong =
+  (holds: readonly HoldRow[], freezes: readonly FreezeRow[]) =>
+  (target: RemovalTarget): Blocker[] =>
+    obstacles(
+      holds.filter((one) => blockedBy(target, [{ id: one.id, targetType: one.target_type, targetId: one.target_id }], []) !== null),
+      freezes.filter((one) => blockedBy(target, [], [one.scope]) !== null),
+    )
 
 export const checkAccount = step('doctor', "check the backend's credentials and permissions")
 
@@ -125,10 +136,11 @@ export const loadScene = async (session: Session, context: EngineContext, owner:
   const sharedHolds = holds.filter((one) => one.target_type === 'project' && otherProjects.includes(one.target_id))
   const blocksOn = ({ otherProjects: _shared, ...target }: RemovalTarget): Blocker[] => [
     ...obstacles(
-      holds.filter((one) => blockedBy(target, [{ id: one.id, targetType: one.target_type, targetId: one.target_id }], []) !== null),
-      owner.freezes.filter((one) => blockedBy(target, [], [one.scope]) !== null),
+      [],
+      [],
       owner.stops.filter((one) => blockedBy(target, [], [{ scope: one.scope, by: one.code, since: one.since_at }]) !== null),
     ),
+    ...blocksAmong(holds, owner.freezes)(target),
     ...obstacles(sharedHolds, []).map((one): Blocker => ({ ...one, leavesBackstop: true })),
   ]
   return {
@@ -217,14 +229,23 @@ interface BackstopOptions {
   orphan?: string | undefined
 }
 
+/** Whether the engine keeps postponing an orphan's backstop, for a cause other than a hold or freeze. */
+export const orphanPostponed = (attempt: AttemptRow | undefined, verdict: Verdict | undefined): boolean => {
+  const hasSign = verdict?.kind === 'protected' && !['protected.hold', 'protected.newer-than-backup'].includes(verdict.reason)
+  return (attempt?.backstop === 'moved' && hasSign) || attempt?.power != null
+}
+
 /** Adds the backstop of the attempt's machine. */
 export const withBackstopOf = <C extends Pick<Conclusion, 'outlook'>>(
-  { provider, owner, now }: Scene,
+  { provider, owner, now }: Pick<Scene, 'provider' | 'now'> & { owner: Pick<Owner, 'instance' | 'lease' | 'findings'> },
   conclusion: C,
   { attempt, isPostponed, seenAt = 0, orphan }: BackstopOptions,
 ): C => {
   if (owner.findings.some(({ code }) => code === 'backstop-lost')) return conclusion
   const backstop = backstopOf(provider, { ...owner, attempt }, now, conclusion.outlook?.blocks)
   if (!backstop || !conclusion.outlook || seenAt > backstop.at + firesWithinMs) return conclusion
-  return { ...conclusion, outlook: { ...conclusion.outlook, backstop: { ...backstop, isPostponed, holdTarget: orphan } } }
+  return {
+    ...conclusion,
+    outlook: { ...conclusion.outlook, backstop: { ...backstop, isPostponed, holdTarget: orphan, isOrphan: seenAt > 0 } },
+  }
 }

@@ -53,7 +53,9 @@ const machineEndOf = async (
   if (found || machine === null) return undefined
   const { read, reason } = await readMachine(group, machine, signal)
   const isVisible = (await context.store.now()) > attempt.opened_at + provider.visibilitySeconds * 1000
-  return read === 'terminated' || (read === 'not-found' && isVisible && group.removal) ? { state: 'gone', reason } : undefined
+  return read === 'terminated' || (read === 'not-found' && isVisible && (group.removal || group.standing !== 'own'))
+    ? { state: 'gone', reason }
+    : undefined
 }
 
 const readGroup = async (context: EngineContext, group: Watched, signal: AbortSignal): Promise<FreshRead> => {

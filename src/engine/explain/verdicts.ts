@@ -33,14 +33,17 @@ export const storedVerdictOf = (row: FindingRow): StoredVerdict | null => {
 /** `provider/location/native-id` begins with the provider. */
 export const providerOfTarget = (target: string): string => target.slice(0, Math.max(0, target.indexOf('/')))
 
+type PlanReport = Partial<Pick<SweepReport, 'plan' | 'saved'>>
+
 /** What a report's plan means for one orphan. Null: the orphan is in no plan, or its removal has started. */
-const planFor = (plan: SweepReport['plan'] | undefined, target: string, eligible: boolean): PlanDecision | null => {
-  if (plan == null || !eligible) return null
-  const id = plan.id ?? ''
-  const why = plan.why ?? ''
-  if (plan.kind === 'wait') return { kind: 'wait', id, entries: [], limit: 'sweep', allowed: 0, why, whatToDo: plan.whatToDo ?? '' }
-  const entry = { target, provider: '', kind: '', rule: '', fingerprint: '' }
-  return plan.removals.includes(target) ? null : { kind: 'begin', id, entries: [], later: [entry], why }
+const planFor = (report: PlanReport | undefined, target: string, eligible: boolean): PlanDecision | null => {
+  const { plan, saved } = report ?? {}
+  if (plan == null || !eligible || plan.removals.includes(target)) return null
+  const [id, why] = [plan.id ?? '', plan.why ?? '']
+  const wait = { kind: 'wait', id, entries: [], limit: 'sweep', allowed: 0, why, whatToDo: plan.whatToDo ?? '' } as const
+  if (saved?.targets.includes(target)) return { ...wait, id: saved.id, why: saved.why, limit: 'person' }
+  if (plan.kind === 'wait') return wait
+  return { kind: 'begin', id, entries: [], later: [{ target, provider: '', kind: '', rule: '', fingerprint: '' }], why }
 }
 
 export interface OrphanStatus extends StoredVerdict {
@@ -63,8 +66,8 @@ export interface Subject extends StoredVerdict {
   project: string | null
   scope: string | null
   quarantine: Quarantine | null
-  /** The plan of the sweep that classified it. */
-  plan: SweepReport['plan'] | undefined
+  /** The report of the sweep that classified it. */
+  report: PlanReport | undefined
 }
 
 /** Adds what currently blocks each subject: holds, freezes, stops, plans and its own removal. */
@@ -102,7 +105,7 @@ export const statusesOf = async (
     }
     const eligible = one.quarantine !== null && isEligible(one.quarantine, settings.graceMs.value, now)
     const { target, name, findingId, quarantine, verdict, judgedAt } = one
-    const plan = planFor(one.plan, target, eligible)
+    const plan = planFor(one.report, target, eligible)
     const stoppedBy = blockedBy(about, holds as HoldFacts[], frozenScopes)
     return {
       target,
@@ -122,8 +125,8 @@ export const statusesOf = async (
 /** Skips findings without a sweep verdict. */
 export const subjectsOf = async (session: Session, rows: readonly FindingRow[]): Promise<Subject[]> => {
   const ids = [...new Set(rows.flatMap((row) => (row.sweep_id === null ? [] : [row.sweep_id])))]
-  const plans = new Map(
-    (await rowsIn(session, 'sweeps', 'id', ids)).map((row) => [row.id, (JSON.parse(row.certificate ?? '{}') as Partial<SweepReport>).plan]),
+  const reports = new Map(
+    (await rowsIn(session, 'sweeps', 'id', ids)).map((row) => [row.id, JSON.parse(row.certificate ?? '{}') as PlanReport]),
   )
   return rows.flatMap((row): Subject[] => {
     const stored = storedVerdictOf(row)
@@ -139,7 +142,7 @@ export const subjectsOf = async (session: Session, rows: readonly FindingRow[]):
         project,
         scope,
         quarantine: quarantineOf(row),
-        plan: plans.get(row.sweep_id ?? ''),
+        report: reports.get(row.sweep_id ?? ''),
       },
     ]
   })

@@ -35,7 +35,11 @@ export interface LeftoversForSweeps {
 const leftoversText = ({ left, mode }: LeftoversForSweeps): string => {
   if ('unknown' in left) return `; its remaining resources could not be read: ${left.unknown}`
   const { tagged, untagged } = left
-  const fate = mode === 'delete' ? 'which sweeps will delete' : `which sweeps only report in mode ${mode}`
+  const fates: Partial<Record<SweepMode, string>> = {
+    delete: 'which sweeps will delete',
+    approve: 'which sweeps will delete after an approval',
+  }
+  const fate = fates[mode] ?? `which sweeps only report in mode ${mode}`
   return [
     tagged.length === 0 ? '' : `; it left ${tagged.join(', ')}, ${fate}`,
     untagged.length === 0 ? '' : `; it left untagged resources that must be deleted manually: ${untagged.join(', ')}`,

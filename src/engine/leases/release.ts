@@ -169,6 +169,12 @@ const release = async (
   }
 }
 
+/** The writes of a stop, without its check of the actor's role. Only a transaction that is rolled back may use it. */
+export const writeStop = async (context: EngineContext, tx: Tx, actor: Actor, key: string, input: ReleaseInput): Promise<void> => {
+  const { id } = await resolveLease(tx, actor, key, tx.now, 'stop')
+  await release(context, tx, actor, await locked(tx, id), input.delete, 'released')
+}
+
 const wakeAll = (context: EngineContext, leaseId: string): void => {
   context.signals.wake('provision')
   context.signals.wake('expire')

@@ -11,10 +11,10 @@ import { providerOfTarget } from '../explain/verdicts.ts'
 const orphanNews = async (context: EngineContext, findingId: string, url: string): Promise<OrphanNews | null> => {
   const [row] = await context.store.read((session) => rowsIn(session, 'findings', 'id', [findingId]))
   if (row?.code !== 'orphan' || row.state !== 'open') return null
-  const { target, quarantine, price } = await findingView(context, row)
+  const { target, quarantine, price, backstop } = await findingView(context, row)
   const deletes = context.sweepSettings(providerOfTarget(target.id)).mode.value === 'delete'
   const deleteAfter = deletes ? (quarantine?.eligibleAt ?? null) : null
-  return { resource: target.id, name: redact(target.name), deleteAfter, price, holdUrl: `${url}?hold` }
+  return { resource: target.id, name: redact(target.name), deleteAfter, price, ...(backstop && { backstop }), holdUrl: `${url}?hold` }
 }
 
 /** Reasons and names are typed by people, so anything in them that looks like a secret is masked before it leaves the coordinator. */

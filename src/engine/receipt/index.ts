@@ -5,7 +5,7 @@
 import { counted } from '../../lib/counted.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { ReceiptRecordView, ReceiptView } from '../../model/wire/audit.ts'
+import type { ReceiptRecordView, ReceiptRemovalView, ReceiptView } from '../../model/wire/audit.ts'
 import { recordsOfRemovals, tornOfRefs, type TornOfRef } from '../../store/audit.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { ownerNameOf } from '../../store/owner-names.ts'
@@ -19,6 +19,8 @@ import { chainedRecords } from './verify-chain.ts'
 import { receiptOf } from './removal.ts'
 import { pruneRemovalsNamed, pruneRemovalsOfObject } from '../../store/prune/removals.ts'
 import { prunedReceipt } from './pruned.ts'
+import { vanishedText } from '../../model/status/plan.ts'
+import { resultText } from '../../model/status/removal.ts'
 
 /** The most removals in one receipt. Others can be requested by id. */
 const mostRemovals = 50
@@ -59,6 +61,8 @@ const addCreatorNames = async (session: Session, removals: ReceiptView['removals
     if (name !== null) approval.madeByName = name
   }
 }
+
+const withResult = (removal: ReceiptRemovalView): ReceiptRemovalView => ({ ...removal, result: resultText(removal) })
 
 const isUnaltered = ({ chain }: ReceiptRecordView): boolean => chain === 'verified' || chain === 'unsealed'
 
@@ -118,7 +122,7 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
         at: iso(now),
         whole: isIntact(pruned),
         summary: removalsSummary(pruned, 0),
-        removals: pruned,
+        removals: pruned.map(withResult),
       }
     if (!asked || asked.project === null || !seesProject(actor, asked.project))
       throw new LeaseholdError(
@@ -136,8 +140,11 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
       project: asked.project,
       at: iso(now),
       whole: torn.length === 0 && isIntact(removals) && discards.every(({ record }) => isUnaltered(record)),
-      summary: summaryOf(removals, asked.asked.length - removals.length, torn),
-      removals,
+      summary:
+        asked.goneAt !== undefined && removals.length + torn.length === 0
+          ? `the resource ${vanishedText(asked.goneAt)}`
+          : summaryOf(removals, asked.asked.length - removals.length, torn),
+      removals: removals.map(withResult),
       discards,
     }
   })

@@ -9,6 +9,7 @@ import type { Session } from '../../store/store.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { seesProject, type Actor } from '../actor.ts'
 import { requireOneAccount, resolveKey, type Named } from '../explain/resolve.ts'
+import { readEvidence } from '../../model/findings/evidence.ts'
 
 export interface RequestedRemovals {
   subject: string
@@ -19,6 +20,8 @@ export interface RequestedRemovals {
   all: RemovalRow[]
   /** Newest first. */
   asked: RemovalRow[]
+  /** When a sweep found the orphan gone, in ms. */
+  goneAt?: number | undefined
 }
 
 interface Resource {
@@ -138,8 +141,9 @@ export const requestedRemovals = async (
   key: string,
   now: number,
 ): Promise<RequestedRemovals | undefined> => {
-  const named = await ofNamed(session, await resolveKey(session, actor, key, now))
-  if (named) return named
+  const meant = await resolveKey(session, actor, key, now)
+  const named = await ofNamed(session, meant)
+  if (named) return { ...named, goneAt: meant.kind === 'finding' ? readEvidence(meant.row).goneAt : undefined }
   const byName = await ofName(session, actor, key)
   if (byName) return byName
   if (!/^[^/\s]+\/[^/\s]+\/\S+$/.test(key)) return undefined

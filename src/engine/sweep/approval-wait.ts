@@ -1,13 +1,12 @@
 /** Stores which resources wait for approval, and retires the plans that no longer show them. Writers need the scope's lock. */
 import type { ScopeId } from '../../model/ids.ts'
 import { remainingWait, unitKey, type ApprovalWait } from '../../model/sweep/approval-wait.ts'
-import { allowedPerSweep, type LimitPolicy } from '../../model/sweep/limits.ts'
+import { allowedPerPlan, allowedPerSweep, type LimitPolicy } from '../../model/sweep/limits.ts'
 import { noProject } from '../../model/sweep/plans.ts'
 import type { PlanRow } from '../../store/plans.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { entriesOf } from './approved.ts'
 import { openFindingsOf } from './findings.ts'
-import type { SweepWork } from './load.ts'
 
 export interface PlanPlace {
   project: string
@@ -24,7 +23,7 @@ export const planPlace = ({ project, name }: { project: string; name: string }, 
 /** A project's backends in one account see the same orphans. The controllers of one Swarm share nothing. */
 const plannerOf = ({ project, backend }: Omit<PlanPlace, 'scope'>): string => (project === noProject ? backend : project)
 
-const waitingPlans = async (session: Session, place: PlanPlace): Promise<PlanRow[]> => {
+export const waitingPlans = async (session: Session, place: PlanPlace): Promise<PlanRow[]> => {
   const query = session.db.selectFrom('plans').selectAll().where('project', '=', place.project).where('state', '=', 'waiting')
   const rows = await query.where('scope', '=', place.scope as ScopeId).execute()
   return rows.filter((row) => plannerOf(row) === plannerOf(place))
@@ -49,17 +48,24 @@ export const saveWait = async (tx: Tx, place: PlanPlace, wait: ApprovalWait): Pr
 }
 
 /** An orphan has an open finding until it is gone or in use again, also while it is protected or cannot be listed. */
-export const orphanWait = async (session: Session, work: SweepWork, scope: string, oursInScope: number): Promise<ApprovalWait> => {
+export const orphanWait = async (
+  session: Session,
+  work: { backend: { project: string; name: string }; limits: LimitPolicy },
+  scope: string,
+  oursInScope: number,
+): Promise<ApprovalWait> => {
   const wait = await loadWait(session, planPlace(work.backend, scope), work.limits)
-  if (wait.keys.length === 0 && wait.notified === undefined) return wait
+  if (wait.keys.length === 0 && wait.notified === undefined && wait.bound === undefined) return wait
   const findings = await openFindingsOf(session, work, scope)
+  const unresolved = new Set<string>(findings.flatMap((row) => row.ref ?? []))
   const remaining = remainingWait(wait, {
-    unresolved: new Set(findings.flatMap((row) => row.ref ?? [])),
+    unresolved,
     wanted: findings.flatMap((row) => (row.code === 'orphan' ? (row.ref ?? []) : [])),
     limits: work.limits,
-    allowedUnder: (limits) => allowedPerSweep(oursInScope, limits),
+    allowedUnder: (limits) => allowedPerPlan(oursInScope, limits),
   })
-  return findings.length === 0 ? remaining : { ...wait, ...remaining }
+  const bound = wait.bound?.filter((ref) => unresolved.has(ref))
+  return findings.length === 0 ? { keys: [], limits: work.limits } : { ...wait, ...remaining, ...(bound && { bound }) }
 }
 
 export const dropOutdatedPlans = async (tx: Tx, place: PlanPlace, isOutdated: (plan: PlanRow) => boolean): Promise<void> => {

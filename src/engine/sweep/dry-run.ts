@@ -11,11 +11,12 @@ import { beginsNow, countsIn, eligibleOrphans, planSweep, type Planned } from '.
 import type { OrphanEntry } from './removal-evidence.ts'
 import { inspect } from './run.ts'
 import { orphanWait } from './approval-wait.ts'
+import { deletesOrphans } from '../../model/settings/sweep.ts'
 
 export interface DryRun {
   report: SweepReport
   orphans: RecordedFinding[]
-  /** What `delete` mode would start or defer, whatever the current mode. */
+  /** What a sweep would start or defer. In `report` mode: what `delete` mode would. */
   plan: Planned | null
   /** The orphans whose quarantine has ended; null if the listing failed. */
   eligible: { entries: OrphanEntry[]; scope: string; oursInScope: number } | null
@@ -52,9 +53,9 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
     const { ownerKind } = work.provider
     const wait = await orphanWait(session, work, scope, oursInScope)
     const input = { wait, scope, ownerKind, eligible, approved, counts: countsIn(work, inventory), oursInScope, limits: work.limits }
-    const plan = await planSweep(session, { ...input, project: work.backend.project }, now)
+    const plan = await planSweep(session, { ...input, project: work.backend.project, mode }, now)
     const newlyDenied = await countNewlyDenied(session, work, inspection)
-    const planned = mode === 'delete' ? plan : null
+    const planned = deletesOrphans(mode) ? plan : null
     const facts = factsOf(inspection, orphans, { eligible: eligible.length, plan: planned, newlyDenied })
     // A dry run starts nothing, so the plan's removals are not in progress.
     const toBegin = planned === null ? 0 : beginsNow(planned).length

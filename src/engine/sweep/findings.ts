@@ -232,7 +232,7 @@ export const remindOpen = async (tx: Tx, work: SweepWork): Promise<void> => {
  * The project's open findings about resources in this account, from any of its backends. Backends of one account see the same resources,
  * and share their quarantines. `untracked` findings are not among them.
  */
-export const openFindingsOf = (tx: Session, work: SweepWork, scope: string): Promise<FindingRow[]> =>
+export const openFindingsOf = (tx: Session, work: { backend: { project: string } }, scope: string): Promise<FindingRow[]> =>
   tx.db
     .selectFrom('findings')
     .selectAll()
@@ -377,4 +377,13 @@ export const recordFindings = async (
       { project: work.backend.project, scope: sweep.scope },
     )
   return recorded
+}
+
+/** Notes on the findings that this sweep resolved that a lookup found their machine gone. */
+export const recordGone = async (tx: Tx, findingIds: readonly string[]): Promise<void> => {
+  for (const row of await rowsIn(tx, 'findings', 'id', findingIds)) {
+    if (row.resolved_at !== tx.now) continue
+    const evidence = JSON.stringify({ ...readEvidence(row), goneAt: tx.now })
+    await tx.db.updateTable('findings').set({ evidence }).where('id', '=', row.id).execute()
+  }
 }

@@ -5,9 +5,9 @@
 import { errorText } from '../../lib/redact.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import type { ApprovalWait } from '../../model/sweep/approval-wait.ts'
-import { mostApprovable } from '../../model/sweep/limits.ts'
+import { entriesToApprove, mostApprovable, waitingPlanOf } from '../../model/sweep/limits.ts'
 import { afterSweep, nextDue, sweepOutcome, type Ended, type SweepFacts } from '../../model/sweep/index.ts'
-import type { SweepMode } from '../../model/settings/sweep.ts'
+import { deletesOrphans, type SweepMode } from '../../model/settings/sweep.ts'
 import { isIssuedAfter } from '../../model/installation/stop.ts'
 import type { Rewind } from '../../model/sweep/own-identity.ts'
 import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
@@ -25,7 +25,7 @@ import type { RowLock, PipelineSpec } from '../pipeline/index.ts'
 import { systemActor } from '../record.ts'
 import { reportOf, type Trigger } from './report.ts'
 import { recordDenied } from './denied.ts'
-import { recordFindings, remindOpen, type RecordedFinding } from './findings.ts'
+import { recordFindings, recordGone, remindOpen, type RecordedFinding } from './findings.ts'
 import { endVanishedCharges, recordOrphanCharges } from './charges.ts'
 import { recordCircuit } from './circuit.ts'
 import { readGate, type Gate } from './gate.ts'
@@ -98,6 +98,9 @@ export const factsOf = (
   decided: { eligible: number; plan: Planned | null; newlyDenied: number },
 ): SweepFacts => {
   const { plan } = decided
+  const waiting = waitingPlanOf(plan?.decision)
+  const awaitingApproval = entriesToApprove(waiting).length
+  const later = plan?.decision.kind === 'begin' ? plan.decision.later.length : 0
   const orphans = recorded.filter((one) => one.classified.verdict.kind === 'orphan').length
   return {
     listing: 'listed',
@@ -110,8 +113,9 @@ export const factsOf = (
     deletionsFailed: plan?.failing ?? [],
     deletionsInProgress: (plan?.inProgress ?? 0) + (plan === null ? 0 : beginsNow(plan).length),
     inQuarantine: orphans - decided.eligible,
-    awaitingApproval: plan?.decision.kind === 'wait' ? plan.decision.entries.length : 0,
-    awaitingLimit: plan?.decision.kind === 'begin' ? plan.decision.later.length : 0,
+    isFrozen: plan?.isFrozen === true,
+    awaitingApproval,
+    awaitingLimit: later + (waiting?.entries.length ?? 0) - awaitingApproval,
     changed: recorded.filter((one) => one.changed).length,
     newlyDenied: decided.newlyDenied,
     hidden: [...inspected.rechecks.values()].filter((one) => one?.hidden === true).length,
@@ -164,6 +168,7 @@ const planOrphans = async (
       oursInScope,
       limits: work.limits,
       wait,
+      mode: work.settings.mode.value,
     },
     tx.now,
   )
@@ -175,8 +180,9 @@ const planOrphans = async (
   const { decision } = plan
   if (decision.kind === 'begin')
     await beginPlan(tx, decision.entries, { ...basis, plan: { id: decision.id, size: decision.entries.length } })
-  if (decision.kind === 'wait' && decision.entries.length <= mostApprovable)
-    await writePlan(tx, work, { id: decision.id, scope, entries: decision.entries, oursInScope, why: decision.why, madeBy: systemActor })
+  const shown = waitingPlanOf(decision)
+  if (shown !== null && shown.entries.length <= mostApprovable)
+    await writePlan(tx, work, { id: shown.id, scope, entries: shown.entries, oursInScope, why: shown.why, madeBy: systemActor })
   return plan
 }
 
@@ -190,6 +196,7 @@ const recordInspected = async (
   if (work.backend.scope === null) await keepScope(tx, work, inspected)
   const sweep = { sweepId, work, inventory: inspected.inventory, scope: inspected.scope }
   const recorded = await recordFindings(tx, sweep, inspected.classified, inspected.listing.contradictions, inspected.rechecks)
+  await recordGone(tx, inspected.gone)
   await resolveConflicts(tx, work.backend.project, inspected.scope, inspected.endedConflicts)
   await recordSightings(tx, work, inspected.classified)
   await recordUntracked(tx, sweep, inspected.untracked)
@@ -203,7 +210,7 @@ const recordInspected = async (
   // Backends of one account share its limits, so they plan one at a time.
   await lockScope(tx, inspected.scope)
   const wait = await orphanWait(tx, work, inspected.scope, inspected.oursInScope)
-  const plan = work.settings.mode.value === 'delete' ? await planOrphans(tx, work, inspected, eligible, sweepId, wait) : null
+  const plan = deletesOrphans(work.settings.mode.value) ? await planOrphans(tx, work, inspected, eligible, sweepId, wait) : null
   await recordWaiting(tx, work, inspected, plan, wait)
   await remindOpen(tx, work)
   return {

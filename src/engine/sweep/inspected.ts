@@ -20,6 +20,8 @@ export interface Inspected {
   untracked: Untracked
   /** Earlier findings whose resources are not listed as managed. */
   rechecks: Rechecks
+  /** The ids of the findings whose leader a lookup found gone. */
+  gone: readonly string[]
   /** Findings from reads of boxes, whose conflict a repeated read no longer shows. */
   endedConflicts: FindingRow[]
   verdicts: Partial<Record<VerdictReason, number>>

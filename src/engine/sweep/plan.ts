@@ -3,7 +3,8 @@ import { sql } from 'kysely'
 import { redact } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { isEligible } from '../../model/sweep/quarantine.ts'
-import type { ApprovalWait } from '../../model/sweep/approval-wait.ts'
+import type { SweepMode } from '../../model/settings/sweep.ts'
+import { approvalMarks, type ApprovalWait } from '../../model/sweep/approval-wait.ts'
 import { compare } from '../../model/sweep/group.ts'
 import { countsFor, type Inventory } from '../../model/sweep/inventory.ts'
 import { canariesOf, type Canary, type LimitPolicy, type PlanDecision, type PlanEntry } from '../../model/sweep/limits.ts'
@@ -26,6 +27,7 @@ import { type RecordedFinding, fingerprintOf } from './findings.ts'
 import type { SweepWork } from './load.ts'
 import { powerHistoryOf } from './sightings.ts'
 import { findingsOf, orphanEvidence, type RemovalBasis, type OrphanEntry } from './removal-evidence.ts'
+import { everyScope, listFreezes } from '../../store/holds.ts'
 
 const dayMs = 86_400_000
 /** A kind of removal that is not among this many recent ones starts as a canary again, which is the safe default. */
@@ -119,6 +121,21 @@ export const removalHistory = async (
   return { begunInLastDay: begun, canaries }
 }
 
+/** When the daily limit has room for this many more removals, in ms. */
+export const dailyRoomAt = async (session: Session, scope: string, count: number, perDay: number, now: number): Promise<number> => {
+  const blocking = await session.db
+    .selectFrom('removals')
+    .select(begunAt.as('begunAt'))
+    .where('scope', '=', scope as never)
+    .where(wasFound)
+    .where(begunAt, '>', now - dayMs)
+    .orderBy('begunAt', 'desc')
+    .limit(1)
+    .offset(Math.max(0, perDay - count))
+    .executeTakeFirst()
+  return blocking ? blocking.begunAt + dayMs : now
+}
+
 /** The project's open orphan removals in this scope. */
 const openOrphanRemovals = async (
   { db }: Session,
@@ -158,6 +175,7 @@ export interface Planned {
   /** The names of the orphans whose deletion is failing. */
   failing: string[]
   inProgress: number
+  isFrozen: boolean
 }
 
 export interface PlanInput {
@@ -171,18 +189,20 @@ export interface PlanInput {
   oursInScope: number
   limits: LimitPolicy
   wait: ApprovalWait
+  mode: SweepMode
 }
 
 export const planSweep = async (session: Session, input: PlanInput, now: number): Promise<Planned> => {
   const past = await removalHistory(session, input.scope, input.ownerKind, now)
   const { oursInScope, limits } = input
-  const waiting = new Set(input.wait.keys)
+  const marksOf = approvalMarks(input.wait, input.mode)
   const eligible = await withDropped(
     session,
-    input.eligible.map((entry) => ({ ...entry, awaitsApproval: waiting.has(refOf(entry)) })),
+    input.eligible.map((entry) => ({ ...entry, ...marksOf(refOf(entry)) })),
   )
   const plan = planWith(eligible, input.approved, input.counts, now, { ...past, oursInScope, hash: sha256 }, limits)
-  return { ...plan, ...(await openOrphanRemovals(session, input)) }
+  const isFrozen = (await listFreezes(session)).some(({ scope }) => scope === everyScope || scope === input.scope)
+  return { ...plan, isFrozen, ...(await openOrphanRemovals(session, input)) }
 }
 
 /** The entries that start now: those that were approved, and those within the limits. */

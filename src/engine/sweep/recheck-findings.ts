@@ -111,7 +111,10 @@ const together = (all: readonly Recheck[]): Recheck | null => {
   return first === undefined ? null : { ...first, members: all.flatMap((one) => one.members) }
 }
 
-/** Reads the unlisted members of open findings from the provider. Writes nothing. */
+/**
+ * Reads the unlisted members of open findings from the provider. Writes nothing.
+ * @returns with the ids of the findings whose leader is gone
+ */
 export const recheckFindings = async (
   context: EngineContext,
   work: SweepWork,
@@ -120,7 +123,8 @@ export const recheckFindings = async (
   classified: readonly Classified[],
   unreported: readonly Contradiction[],
   signal: AbortSignal,
-): Promise<Rechecks> => {
+): Promise<{ rechecks: Rechecks; gone: string[] }> => {
+  const gone: string[] = []
   const rechecks: Map<string, Recheck | null> = new Map()
   const managed = classified.filter((one) => !isUnmanaged(one))
   const targets = new Set(managed.map((one) => one.target))
@@ -136,7 +140,7 @@ export const recheckFindings = async (
   const unseen = open.map((row) => ({ row, members: membersIn(row) }))
   for (const { row, members } of unseen) if (members.length === 0) rechecks.set(row.id, null)
   const missing = unseen.filter(({ members }) => members.length > 0)
-  if (missing.length === 0) return rechecks
+  if (missing.length === 0) return { rechecks, gone }
   const records = await context.store.read((session) =>
     recordsOf(
       session,
@@ -165,8 +169,9 @@ export const recheckFindings = async (
       if (!listed && still.length > 0) break
       const one = await readOne(work, scope, { ref: row.ref, installation: context.installation.installation_id }, member, signal)
       if (one !== null) still.push(one)
+      else if (resourceKey(work.backend.provider, member.location, member.nativeId) === row.target_id) gone.push(row.id)
     }
     rechecks.set(row.id, together(still))
   })
-  return rechecks
+  return { rechecks, gone }
 }

@@ -1,12 +1,15 @@
 /** The sweep report: what a sweep covered, saw and concluded. It is the evidence for the sweep's removals. */
 import { cellKey, listingFailure, type Guard } from '../../model/sweep/inventory.ts'
-import { shortPlanId } from '../../model/sweep/limits.ts'
+import { needsPerson, shortPlanId, waitingPlanOf, type WaitingPlan } from '../../model/sweep/limits.ts'
 import type { Ended } from '../../model/sweep/index.ts'
 import type { UntrackedListView } from '../../model/wire/index.ts'
 import type { Planned } from './plan.ts'
 import type { Probes } from './probe.ts'
 import type { Inspection } from './run.ts'
 import type { Watermarks } from './watermarks.ts'
+import type { Classified } from './classify.ts'
+import { redact } from '../../lib/redact.ts'
+import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
 
 /** Why a sweep listed. */
 export interface Trigger {
@@ -38,6 +41,11 @@ export interface SweepReport {
   verdicts: Record<string, number>
   forReview?: Record<string, number>
   plan: { kind: string; id: string | null; removals: string[]; waiting: number; why: string | null; whatToDo: string | null } | null
+  /** The plan that was saved for approval. `targets` wait for a person, and not for a limit. */
+  saved?: Pick<WaitingPlan, 'id' | 'why' | 'limit'> & { targets: string[] }
+  /** The orphans, clones and other groups that got a finding, up to `mostNamed`. */
+  found?: { target: string; name: string; reason: string }[]
+  isFrozen?: boolean
   untracked?: UntrackedListView
   outcome: string
   why: readonly string[]
@@ -50,9 +58,11 @@ const planOf = (planned: Planned | null): SweepReport['plan'] => {
   const { decision } = planned
   const within = decision.kind === 'begin' ? decision.entries : []
   const removals = [...approved.flatMap((one) => one.begin), ...within].map((entry) => entry.target)
-  const waiting = decision.kind === 'wait' ? decision.entries.length : decision.kind === 'begin' ? decision.later.length : 0
-  const whatToDo = decision.kind === 'wait' ? decision.whatToDo : null
-  const why = decision.kind === 'empty' ? null : decision.why
+  const saved = waitingPlanOf(decision)
+  const staged = decision.kind === 'begin' ? decision : null
+  const waiting = (saved?.entries.length ?? 0) + (staged?.later.length ?? 0)
+  const whatToDo = saved?.whatToDo ?? null
+  const why = [staged?.why, saved?.why].filter(Boolean).join('; ') || null
   if (approved.length > 0) {
     const approvedText = `${approved.map((one) => shortPlanId(one.id)).join(', ')}: approved`
     return {
@@ -67,6 +77,21 @@ const planOf = (planned: Planned | null): SweepReport['plan'] => {
   if (decision.kind === 'empty') return null
   return { kind: decision.kind, id: decision.id, removals, waiting, why, whatToDo }
 }
+
+const mostNamed = 200
+
+const savedOf = (planned: Planned | null): Pick<SweepReport, 'saved'> => {
+  const plan = waitingPlanOf(planned?.decision)
+  if (plan === null) return {}
+  const targets = plan.limit === 'person' || plan.limit === 'day' ? plan.entries.filter(needsPerson).map(({ target }) => target) : []
+  return { saved: { id: plan.id, why: plan.why, limit: plan.limit, targets } }
+}
+
+const foundOf = (classified: readonly Classified[]): NonNullable<SweepReport['found']> =>
+  classified
+    .filter(({ verdict }) => reasonOf(verdict.reason).finding)
+    .slice(0, mostNamed)
+    .map(({ target, group, verdict }) => ({ target, name: redact(group.members[0]?.name ?? target), reason: verdict.reason }))
 
 const guardText = (guard: Guard): string => {
   switch (guard.kind) {
@@ -138,6 +163,9 @@ export const reportOf = (
         verdicts: inspection.verdicts as Record<string, number>,
         forReview: inspection.forReview as Record<string, number>,
         plan: planOf(plan),
+        ...savedOf(plan),
+        found: foundOf(inspection.classified),
+        ...(plan?.isFrozen && { isFrozen: true }),
         untracked: inspection.untracked.report,
         error: listingFailure(inventory)?.text ?? null,
       }

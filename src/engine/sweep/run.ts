@@ -69,11 +69,11 @@ const classifyListing = async (
   const listed = await rememberProtection(context, work, scope, inventory, await classifyAll(context, listing, inventory, policy))
   const classified = await withPower(work, listed, signal)
   const vanished = await classifyVanished(context, work, expected, inventory, reads, signal)
-  const rechecks = await recheckFindings(context, work, scope, inventory, classified, listing.unreported, signal)
+  const { rechecks, gone } = await recheckFindings(context, work, scope, inventory, classified, listing.unreported, signal)
   const endedConflicts = await recheckConflicts(context, work, scope, inventory, signal)
   const untracked = await findUntracked(context, work, listing, classified, signal)
   const forReview = await countForReview(context, work, { scope, startedAt: listing.startedAt }, classified)
-  return { inventory, classified, forReview, vanished, untracked, rechecks, endedConflicts, counts, expected }
+  return { inventory, classified, forReview, vanished, untracked, rechecks, gone, endedConflicts, counts, expected }
 }
 
 /** Lists and classifies. Writes nothing. */
@@ -100,7 +100,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     rethrowIfDeferred(error)
     return { kind: 'raised', startedAt: listing.startedAt, error: errorText(error) }
   }
-  const { inventory, classified, forReview, vanished, untracked, rechecks, endedConflicts, counts, expected } = rest
+  const { inventory, classified, forReview, vanished, untracked, rechecks, gone, endedConflicts, counts, expected } = rest
   const verdicts: Inspected['verdicts'] = {}
   for (const { verdict } of classified) verdicts[verdict.reason] = (verdicts[verdict.reason] ?? 0) + 1
   const may = classified.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
@@ -115,6 +115,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     vanished,
     untracked,
     rechecks,
+    gone,
     endedConflicts,
     verdicts,
     forReview,

@@ -1,11 +1,12 @@
 /** Records what a sweep leaves waiting for approval, and reports it. */
 import { sha256 } from '../../lib/sha256.ts'
-import { joinWait, keepsWaiting, type ApprovalWait } from '../../model/sweep/approval-wait.ts'
+import { bindRefs, joinWait, keepsWaiting, type ApprovalWait } from '../../model/sweep/approval-wait.ts'
+import { entriesToApprove, waitingPlanOf } from '../../model/sweep/limits.ts'
 import { readEvidenceOf } from '../../model/findings/evidence.ts'
 import type { Tx } from '../../store/store.ts'
 import { listFindings, openAbout } from '../../store/findings.ts'
 import { reportFinding, resolveAbout, systemActor } from '../record.ts'
-import { dropOutdatedPlans, planPlace, saveWait } from './approval-wait.ts'
+import { dropOutdatedPlans, planPlace, saveWait, waitingPlans } from './approval-wait.ts'
 import { entriesOf } from './approved.ts'
 import { openFindingsOf } from './findings.ts'
 import type { Inspected } from './inspected.ts'
@@ -33,12 +34,12 @@ export const recordWaiting = async (
   work: SweepWork,
   inspected: Inspected,
   plan: Planned | null,
-  wait: ApprovalWait,
+  before: ApprovalWait,
 ): Promise<void> => {
   const { scope, classified } = inspected
   const { project, name } = work.backend
   const place = planPlace(work.backend, scope)
-  const waiting = plan?.decision.kind === 'wait' ? plan.decision : null
+  const waiting = waitingPlanOf(plan?.decision)
   const orphans = new Set(classified.flatMap(({ verdict, target }) => (verdict.kind === 'orphan' ? [target] : [])))
   const wasEvaluated = await evaluatedAll(tx, work, inspected)
   await dropOutdatedPlans(tx, place, (row) => {
@@ -47,6 +48,11 @@ export const recordWaiting = async (
     // A plan that an operator saved has no successor, so it lasts while it can delete anything.
     return (plan !== null && (row.made_by === systemActor || row.why !== null)) || !entries.some(({ target }) => orphans.has(target))
   })
+  const binding = work.settings.mode.value === 'delete' ? [] : await waitingPlans(tx, place)
+  const wait = bindRefs(
+    before,
+    binding.flatMap(entriesOf).map(({ ref }) => ref),
+  )
   const target = { type: 'backend', id: `${project}/${name}`, name }
   if (waiting === null) {
     await saveWait(tx, place, wait)
@@ -62,13 +68,14 @@ export const recordWaiting = async (
   const reports = await listFindings(tx, { project, state: 'open', codes: ['plan-waiting'], limit: 1_000 })
   const isReported = reports.some((row) => row.target_id !== target.id && readEvidenceOf('plan-waiting', row).plan === waiting.id)
   if (isReported) return resolveAbout(tx, 'backend', [target.id], 'plan-waiting')
+  const freesItself = entriesToApprove(waiting).length === 0
   await reportFinding(tx, {
     code: 'plan-waiting',
     project,
     scope,
     target,
-    message: `${waiting.why}, so nothing was deleted; ${waiting.whatToDo}`,
-    evidence: { plan: waiting.id, targets },
+    message: `${waiting.why}, so ${waiting.limit === 'person' ? 'the deletion needs approval' : 'nothing was deleted'}; ${waiting.whatToDo}`,
+    evidence: { plan: waiting.id, targets, ...(freesItself && { freesItself }) },
     wasReported: notified === wait.notified,
   })
 }

@@ -3,6 +3,7 @@ import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { endlessMs } from '../direct/floor.ts'
 import { shortPlanId } from '../sweep/limits.ts'
 import type { ForecastView } from '../wire/forecast.ts'
+import { backstopNote } from './backstop-text.ts'
 import { scheduledDeletion, type Blocker, type Condition, type End, type Forecast, type Standing } from './forecast.ts'
 
 const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
@@ -10,10 +11,11 @@ const capital = (text: string): string => text.charAt(0).toUpperCase() + text.sl
 const timer = "its backstop (the machine's own shutdown timer)"
 
 /** `sparesMembers`: part of the group, such as a saved disk, outlasts this end. */
-type WordedEnd = End & { sparesMembers: boolean }
+type WordedEnd = End & Pick<Forecast, 'isPreview' | 'outlastsBackstop'> & { sparesMembers: boolean }
 
-const ended = ({ action, sparesMembers }: WordedEnd): string => {
+const ended = ({ action, sparesMembers, outlastsBackstop = [] }: WordedEnd): string => {
   if (action === 'stop') return 'stopped, keeping its files,'
+  if (outlastsBackstop.length > 0) return `destroyed, leaving ${outlastsBackstop.join(' and ')},`
   return sparesMembers ? 'destroyed with any disk that is not saved' : 'destroyed with its disk'
 }
 
@@ -32,8 +34,8 @@ const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
   'create-fails': () => 'is still being created, and will be deleted if that fails',
   'machine-missing': () => 'will be cleaned up after one more check, because its machine is probably gone already',
   'machine-ended': () => "will be cleaned up after the coordinator's next check, which ends the lease",
-  ordered: (end, now) => `will be deleted ${when(end, now)}`,
-  'under-way': () => 'is being deleted now',
+  ordered: (end, now) => `will be deleted ${end.isPreview && (end.latest ?? Infinity) <= now ? 'at once' : when(end, now)}`,
+  'under-way': ({ isPreview }) => (isPreview ? 'will be deleted at once' : 'is being deleted now'),
   'call-sent': () => 'may be deleted despite any block, if the provider carries out the delete call that was already sent',
   'retry-succeeds': ({ dueAt, latest }) => `will be deleted if the retry at ${iso(latest ?? dueAt)} succeeds`,
   'refusal-ends': ({ dueAt }) => `may be deleted by the retry at ${iso(dueAt)} or a later one, once the cause below no longer blocks that`,
@@ -181,8 +183,8 @@ const subjectOf = ({ machine, remaining }: Forecast): string => {
 
 /** A line for each end, the first end first, or one that says why there is none. Any notes share one more line. */
 export const forecastText = (forecast: Forecast, now: number): string[] => {
-  const { standing, goneAt, blockedBy, headline = '', stays, readAt, notes } = forecast
-  const ends = toldEnds(forecast.ends).map((end) => ({ ...end, sparesMembers: stays.length > 0 }))
+  const { standing, goneAt, blockedBy, headline = '', stays, readAt, notes, isPreview, outlastsBackstop } = forecast
+  const ends = toldEnds(forecast.ends).map((end) => ({ ...end, isPreview, outlastsBackstop, sparesMembers: stays.length > 0 }))
   const lasting = blockedBy.find(({ until }) => until === null)
   const own = standing === null ? [] : [standingTexts[standing]]
   const standingPart = lasting && standing === 'retained' ? [blockText(lasting, undefined), `After that, it ${own.join()}.`] : own
@@ -204,6 +206,7 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
   })
   const remarks = [
     ...(goneAt === null ? [] : [`Deletion was verified at ${iso(goneAt)}.`]),
+    ...(forecast.unblockedBackstopAt === undefined ? [] : [capital(`${backstopNote(forecast, now)}.`)]),
     ...notes,
     ...(readAt === null ? [] : [`This is based on a read of the provider at ${iso(readAt)}.`]),
   ]
@@ -217,7 +220,7 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
 export type Contents = 'files' | 'services' | 'shared'
 
 /** What becomes of a box's files. Null if the forecast is not about a box that exists. */
-export const filesText = ({ ends, standing, remaining, machine, stays }: Forecast, contents: Contents): string | null => {
+export const filesText = ({ ends, standing, remaining, machine, stays, isPreview }: Forecast, contents: Contents): string | null => {
   const [first] = ends
   const lasts = standing === 'kept' || standing === 'retained'
   if ((!first && !lasts) || machine || remaining.length > 0 || first?.condition === 'machine-missing' || first?.by === 'host-release')
@@ -227,7 +230,7 @@ export const filesText = ({ ends, standing, remaining, machine, stays }: Forecas
   if (first?.condition === 'wipe-fails')
     return first.blockedBy.some(({ kind }) => kind === 'hold')
       ? `${subject} are untouched until the hold ends.`
-      : `${subject} are being deleted.`
+      : `${subject} ${isPreview ? 'will be' : 'are being'} deleted.`
   const end = `are deleted with the box${stays.length > 0 ? ', except on a disk that stays' : ''}`
   return first?.action === 'stop' && !lasts ? `${subject} outlast the stop, and ${end}.` : `${subject} ${end}.`
 }
@@ -251,20 +254,33 @@ const enderNames: Record<End['by'], string> = {
   cleanup: '"leasehold cleanup"',
 }
 
-const enderOf = ({ by, condition }: End): string => (condition === 'watcher-lives' ? "its backend's watcher" : enderNames[by])
+const enderOf = ({ by, action, condition }: End): string => {
+  if (condition === 'watcher-lives') return "its backend's watcher"
+  return by === 'backstop' && action === 'stop' ? 'a stop by its backstop' : enderNames[by]
+}
+
+const blockNames: Partial<Record<string, string>> = { sign: 'keep label or protection' }
+const blockName = ({ kind = 'review' }: Blocker): string => blockNames[kind] ?? kind
+
+/** The blocks that only a person lifts; null if there are none. */
+const blockedText = ({ ends }: Forecast): string | null => {
+  const lasting = ends.flatMap(({ blockedBy }) => blockedBy).filter(({ until }) => until === null)
+  return lasting.length === 0 ? null : `blocked by: ${[...new Set(lasting.map(blockName))].join(', ')}`
+}
 
 /** The first end in a few words, for a table. */
-const briefText = ({ ends, standing, blockedBy, next }: Forecast, now: number): string => {
+const briefText = (forecast: Forecast, now: number): string => {
+  const { ends, standing, blockedBy, next } = forecast
   const end = toldEnds(ends).find(({ condition }) => condition !== 'coordinator-down')
-  const blocks = (end?.blockedBy ?? blockedBy)
-    .filter(({ until }) => until === null)
-    .map(({ kind }) => (kind === 'sign' ? 'keep label or protection' : kind))
+  const blocks = (end?.blockedBy ?? blockedBy).filter(({ until }) => until === null).map(blockName)
   const blocked = blocks.length === 0 ? '' : ` (blocked by: ${[...new Set(blocks)].join(', ')})`
   const byOperator = next.some(({ discards }) => discards) ? '"leasehold discard"' : 'manual deletion'
   if (end === undefined) return `${(standing && standingBriefs[standing]) ?? byOperator}${blocked}`
   if (end.by === 'sweep' && blocks.length > 0 && next.some(({ discards }) => discards)) return `${byOperator}${blocked}`
   if (end.condition === 'refusal-ends') return `a retry of its refused deletion${blocked}`
   if (end.dependsOn !== null) return `${enderOf(end)}, if ${end.dependsOn}${blocked}`
+  if (end.by === 'sweep' && end.earliest === null && ends.some(({ by }) => by === 'backstop'))
+    return `${enderOf(end)}${blocked}; ${backstopNote(forecast, now)}`
   const name = end.condition === 'create-fails' ? 'a failed create, or expiry' : enderOf(end)
   if (end.earliest === null || end.earliest <= now) return `${name}${blocked}`
   const isExact = end.latest === end.earliest || end.condition === 'still-running' || end.by === 'guard'
@@ -289,6 +305,8 @@ export const forecastView = (forecast: Forecast, now: number): ForecastView => (
   summary: forecastText(forecast, now),
   brief: briefText(forecast, now),
   deletion: deletionView(forecast),
+  blocked: blockedText(forecast),
+  backstop: backstopNote(forecast, now),
   ends: forecast.ends.map(({ by, action, condition, earliest, latest, renewableUntil, blockedBy }) => ({
     by,
     action,

@@ -19,6 +19,7 @@ export interface Blocker {
   kind?: (typeof blockKinds)[number]
   /** The plan that needs approval, or the sweep mode. */
   id?: string
+  holdId?: string
   /** A hold that blocks the deletion, and does not postpone the backstop. */
   leavesBackstop?: true
 }
@@ -129,6 +130,9 @@ export interface Backstop {
   postponedTo?: number | undefined
   /** The coordinator keeps postponing it, for a cause other than a hold or freeze. */
   isPostponed: boolean
+  isOrphan?: boolean
+  /** The members that a read shows to outlast the machine. */
+  outlasting?: readonly string[] | undefined
   /** A hold on this target would postpone it. */
   holdTarget?: string | undefined
 }
@@ -164,8 +168,13 @@ export interface Outlook {
 }
 
 export interface Forecast extends Pick<Outlook, 'headline' | 'machine'> {
+  /** It describes the state after an action that has not been taken. */
+  isPreview?: boolean | undefined
+  outlastsBackstop?: Backstop['outlasting']
   /** The first end comes first. */
   ends: readonly End[]
+  /** For an orphan whose backstop a hold or freeze postpones: when that would end it if the block were lifted now. */
+  unblockedBackstopAt?: number | undefined
   standing: Standing | null
   goneAt: number | null
   blockedBy: readonly Blocker[]
@@ -257,6 +266,13 @@ const nextOf = (outlook: Outlook, ends: readonly End[]): Step[] => {
   return all.filter((one, at) => all.findIndex((other) => (other.command ?? other.text) === (one.command ?? one.text)) === at)
 }
 
+/** Any other box is deleted before its backstop once its blocks are lifted. */
+const unblockedBackstopAt = ({ backstop, blocks = [] }: Outlook, own: readonly End[]): number | undefined => {
+  if (!backstop?.moves || backstop.isPostponed || backstop.isUnidentified || backstop.restoredAt === undefined) return undefined
+  const isEndless = endOfBlocks(blocks.filter(postponesBackstop)) === Infinity
+  return isEndless && backstop.isOrphan && own.every(({ by }) => by === 'sweep') ? Math.min(backstop.at, backstop.restoredAt) : undefined
+}
+
 export const forecastOf = (outlook: Outlook): Forecast => {
   const { causes = [], blocks = [], standing = null, goneAt = null, remaining = [], stays = [], readAt = null, notes = [] } = outlook
   const own = causes.map((cause) => endOf(cause, blocks))
@@ -269,6 +285,8 @@ export const forecastOf = (outlook: Outlook): Forecast => {
     headline,
     machine,
     ends,
+    outlastsBackstop: outlook.backstop?.outlasting,
+    unblockedBackstopAt: unblockedBackstopAt(outlook, own),
     standing,
     goneAt,
     blockedBy: blocks,

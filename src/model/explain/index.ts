@@ -82,8 +82,9 @@ const blockersOf = (input: ExplainInput, blocks: readonly Blocker[]): readonly B
       until: end > input.now ? end : null,
     })
   }
-  if (plan?.kind === 'wait' && plan.id === '')
-    blockers.push({ what: plan.limit === 'restarted' ? plan.why : `the deletion limits: ${plan.why}`, until: null })
+  if (plan?.kind === 'wait' && plan.limit === 'person')
+    blockers.push({ what: plan.id === '' ? plan.why : `plan ${shortPlanId(plan.id)} needs approval: ${plan.why}`, until: null })
+  else if (plan?.kind === 'wait' && plan.id === '') blockers.push({ what: `the deletion limits: ${plan.why}`, until: null })
   else if (plan?.kind === 'wait')
     blockers.push({ what: `plan ${shortPlanId(plan.id)} exceeds the deletion limits: ${plan.why}`, until: null })
   if (plan?.kind === 'begin' && plan.why !== null && plan.later.length > 0)

@@ -19,9 +19,9 @@ export const stopStep = (leaseId: string, text: string): Step => ({ ...step(`sto
 
 export const holdStep = (target: string, text: string): Step => ({ ...step(`hold add ${target} --reason TEXT`, text), holds: true })
 
-export const enableDeleteMode: Step = {
-  command: 'LEASEHOLD_ORPHAN_CLEANUP_MODE=delete leasehold serve',
-  text: 'restart the coordinator in delete mode',
+export const enableDeletion: Step = {
+  command: 'LEASEHOLD_ORPHAN_CLEANUP_MODE=approve leasehold serve',
+  text: 'restart the coordinator in approve mode, and then approve the deletion',
 }
 
 /** The form in an explanation's tree. */

@@ -1,35 +1,39 @@
 /** Withdraws the promises of a forecast that a fresh read contradicts: the machine has ended, its backstop cannot fire, or a read is refused. */
 import { iso } from '../../lib/iso-time.ts'
+import type { ReadMember } from '../keeping/member.ts'
 import { memberText } from '../removal/identity.ts'
 import { withBlocks, withNotes, type Blocker, type Outlook } from './forecast.ts'
 import type { Answer, Facts } from './fresh-read.ts'
 import { advice, type Step } from './next-step.ts'
+
+const diskKinds: ReadonlySet<string> = new Set(['disk', 'volume'])
 
 export const lostAccountStep = (command: string): Step => ({
   command,
   text: 'restore access to the account or, only if it is gone for good, run',
 })
 
-/** Whether the resource that was asked about is the machine, or is deleted with it. */
-const endsWithMachine = ({ askedId, machine, keeping, backstopCascades }: Facts): boolean => {
+/** The members that the machine's backstop does not destroy. An unreported cascade may destroy any of them. */
+const outlastingMachine = ({ machine, keeping, backstopCascades }: Facts): ReadMember['resource'][] => {
   const members = keeping?.members ?? []
-  if (askedId === null || machine === null || keeping?.isPartial || !members.some(({ resource }) => resource.nativeId === askedId))
-    return true
+  if (machine === null || keeping?.isPartial) return []
   const read = members.find(({ resource }) => resource.nativeId === machine.nativeId)
-  // An unreported cascade may still destroy the resource.
-  if (backstopCascades && read?.takesAlong === undefined) return true
+  if (backstopCascades && read?.takesAlong === undefined) return []
   const ending = new Set([machine.nativeId])
   if (backstopCascades)
     for (const id of ending) for (const next of members.find(({ resource }) => resource.nativeId === id)?.takesAlong ?? []) ending.add(next)
-  return ending.has(askedId)
+  return members.map(({ resource }) => resource).filter(({ nativeId }) => !ending.has(nativeId))
 }
 
 const withWorkingBackstop = (outlook: Outlook, facts: Facts): Outlook => {
   const read = facts.keeping?.members.find(({ resource }) => resource.immutableId === facts.machine?.immutableId)
   const without = { ...outlook, backstop: undefined }
   if (read?.backstopLost !== undefined) return withNotes(without, `No backstop timer runs, because ${read.backstopLost}.`)
-  if (!outlook.backstop || !endsWithMachine(facts)) return without
-  if (read?.power !== 'stopped' || facts.backstopEndsStopped) return outlook
+  const outlasting = outlastingMachine(facts)
+  if (!outlook.backstop || outlasting.some(({ nativeId }) => nativeId === facts.askedId)) return without
+  // Only a disk has data that the wording promises to destroy.
+  const disks = outlasting.filter(({ kind }) => diskKinds.has(kind)).map(memberText)
+  if (read?.power !== 'stopped' || facts.backstopEndsStopped) return { ...outlook, backstop: { ...outlook.backstop, outlasting: disks } }
   return outlook.backstop.onlyStops ? without : withNotes(without, 'No backstop timer runs while the machine is stopped.')
 }
 

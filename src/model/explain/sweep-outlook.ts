@@ -1,13 +1,13 @@
 /** What sweeps will do with a resource, by its verdict and their own quarantine and plan functions. */
 import { briefDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
-import type { SweepMode } from '../settings/sweep.ts'
+import { deletesOrphans, type SweepMode } from '../settings/sweep.ts'
 import { fullSweepMs, nextDue } from '../sweep/index.ts'
 import { shortPlanId, type PlanDecision } from '../sweep/limits.ts'
 import { advance, eligibleAt, isEligible, type Quarantine } from '../sweep/quarantine.ts'
 import type { Verdict } from '../sweep/verdict-case.ts'
 import { endOfBlocks, withBlocks, withNotes, type Blocker, type Cause, type Outlook } from './forecast.ts'
-import { advice, enableDeleteMode, holdStep, noAction, step, type Step } from './next-step.ts'
+import { advice, enableDeletion, holdStep, noAction, step, type Step } from './next-step.ts'
 import { isNeverPolicy } from '../labels/policy.ts'
 import { isNearExpiry } from '../reports/disposition.ts'
 
@@ -26,7 +26,7 @@ export interface ExplainInput extends SweepFacts {
   quarantine: Quarantine | null
   /** The plan that the resource is, or would be, in; null if there is none. Its id is empty until a sweep has saved it. */
   plan: PlanDecision | null
-  /** The resource was in a plan that exceeded a limit, so it needs approval whatever happens to the others. */
+  /** The resource needs approval whatever happens to the others: by the mode, or by an earlier plan. */
   awaitsApproval?: boolean
   /** The hold or freeze that blocks its removal. */
   stoppedBy: string | null
@@ -39,16 +39,24 @@ export interface ExplainInput extends SweepFacts {
 }
 
 export const modeBlocks = (mode: SweepMode): Blocker[] =>
-  mode === 'delete' ? [] : [{ kind: 'mode', id: mode, what: `sweep mode "${mode}", which deletes nothing`, until: null }]
+  deletesOrphans(mode) ? [] : [{ kind: 'mode', id: mode, what: `sweep mode "${mode}", which deletes nothing`, until: null }]
 
-export const reportOnlySteps = [enableDeleteMode, advice('Or delete the resource manually at the provider.')]
+export const reportOnlySteps = [enableDeletion, advice('Or delete the resource manually at the provider.')]
+
+/** @param planId empty if no sweep has saved the plan yet */
+const approvalBlock = (planId: string): Blocker => ({
+  kind: 'approval',
+  what: 'a plan that needs approval',
+  until: null,
+  ...(planId === '' ? {} : { id: planId }),
+})
 
 /** For a resource whose quarantine cannot start before `from`. */
 export const afterQuarantine = (
   { mode, graceMs, now }: SweepFacts,
   condition: 'quarantine-ends' | 'found-orphaned',
   from: number = now,
-): Cause => ({ condition, dueAt: Math.max(from, now) + graceMs, blockedBy: modeBlocks(mode) })
+): Cause => ({ condition, dueAt: Math.max(from, now) + graceMs, blockedBy: mode === 'approve' ? [approvalBlock('')] : modeBlocks(mode) })
 
 export const undecided = (facts: SweepFacts): Outlook => ({
   causes: [afterQuarantine(facts, 'found-orphaned')],
@@ -69,9 +77,8 @@ export const outlooks = {
 /** @param planId empty if no sweep has saved the plan yet */
 export const approvalOutlook = (planId: string, dueAt: number): Outlook => {
   const id = shortPlanId(planId)
-  const block: Blocker = { kind: 'approval', what: 'a plan that needs approval', until: null, ...(planId === '' ? {} : { id: planId }) }
   return {
-    causes: [{ condition: 'unchanged', dueAt, blockedBy: [block] }],
+    causes: [{ condition: 'unchanged', dueAt, blockedBy: [approvalBlock(planId)] }],
     next:
       planId === ''
         ? [step('sweep', 'save the plan, once the quarantine has ended'), step('plans', 'find the plan, and approve it')]
@@ -103,8 +110,8 @@ const orphanOutlook = (input: ExplainInput, quarantine: Quarantine | null, from:
     quarantine === null
       ? afterQuarantine(input, 'quarantine-ends', from)
       : { condition: 'unchanged', dueAt: Math.max(now, eligibleAt(quarantine, graceMs)), blockedBy: modeBlocks(mode) }
-  if (mode !== 'delete') return { causes: [cause], next: reportOnlySteps }
-  if (input.awaitsApproval || (plan?.kind === 'wait' && plan.limit === 'restarted'))
+  if (!deletesOrphans(mode)) return { causes: [cause], next: reportOnlySteps }
+  if (input.awaitsApproval || (plan?.kind === 'wait' && plan.limit === 'person'))
     return approvalOutlook(plan?.kind === 'wait' ? plan.id : '', cause.dueAt)
   const exceedsLimits = plan?.kind === 'wait' && plan.limit !== 'day'
   // A failed listing may succeed next time, so it only withdraws the latest time.
@@ -148,7 +155,7 @@ const heldOutlook = (input: ExplainInput, blocks: readonly Blocker[]): Outlook =
   if (willRestartQuarantine(input, blocks)) return orphanOutlook(input, null, holdsEnd)
   const causes = (outlook.causes ?? []).map((cause) => ({ ...cause, latest: null }))
   const restart = `If a sweep meets the hold, the quarantine of ${briefDuration(input.graceMs)} starts again after the hold.`
-  return withNotes({ ...outlook, causes }, ...(input.mode === 'delete' ? [restart] : []))
+  return withNotes({ ...outlook, causes }, ...(deletesOrphans(input.mode) ? [restart] : []))
 }
 
 const isGuess = ({ verdict, now }: ExplainInput): boolean => verdict.guessedLabels !== undefined && !isNearExpiry(verdict.until, now)
@@ -162,7 +169,7 @@ const guessSteps = ({ verdict: { guessedLabels = [], discardKeys = [] }, target,
     `If a policy sets the label, add ${pairs.join(', ')} to the setting sweeps.policyLabels, and restart the coordinator.`,
   )
   return [
-    mode === 'delete' && discardKeys.length > 0 ? discard : byHand,
+    deletesOrphans(mode) && discardKeys.length > 0 ? discard : byHand,
     holdStep(target, 'or keep it'),
     ...(pairs.length > 0 ? [setting] : []),
     step('sweep', 'then evaluate the resource again'),
@@ -172,7 +179,7 @@ const guessSteps = ({ verdict: { guessedLabels = [], discardKeys = [] }, target,
 /** The end of an expiry label triggers no sweep, so only the periodic full sweep is certain to notice it. */
 const expiryOutlook = (input: ExplainInput, until: number): Outlook => {
   const delay = `On an idle account, the sweep that starts the quarantine can be up to ${briefDuration(fullSweepMs)} late.`
-  const after = withNotes(orphanOutlook({ ...input, sweeps: undefined }, null, until), ...(input.mode === 'delete' ? [delay] : []))
+  const after = withNotes(orphanOutlook({ ...input, sweeps: undefined }, null, until), ...(deletesOrphans(input.mode) ? [delay] : []))
   if (until <= input.now) return after
   return {
     ...withNotes(after, `Its expiry label protects it until ${iso(until)}.`),
@@ -195,14 +202,14 @@ const signOutlook = (input: ExplainInput, signs: readonly Blocker[], remedy: str
   next: isGuess(input) ? guessSteps(input) : [advice(remedy), step('sweep', 'then evaluate the resource again')],
 })
 
-/** In another mode than `delete`, a discard would delete nothing. */
+/** In `report` mode, a discard would delete nothing. */
 const newerOutlook = ({ verdict, target, mode, manual }: ExplainInput): Outlook => {
   const discard = step(
     `discard ${(verdict.discardKeys ?? [target]).join(' ')} --reason TEXT`,
     'delete it, once its owner no longer uses it',
   )
   const byHand = advice(`Sweep mode "${mode}" deletes nothing. Once it is unused, delete it at the provider${manual ? `: ${manual}` : '.'}`)
-  return { standing: 'needs-review', next: [holdStep(target, 'keep it'), mode === 'delete' ? { ...discard, discards: true } : byHand] }
+  return { standing: 'needs-review', next: [holdStep(target, 'keep it'), deletesOrphans(mode) ? { ...discard, discards: true } : byHand] }
 }
 
 /** An incomplete listing does not end a quarantine, so the next complete one may delete the resource. */

@@ -56,6 +56,8 @@ export interface GroupEvidence {
   unlisted?: string
   /** That member's ownership tags were changed. */
   isRetagged?: boolean
+  /** When a lookup by id found the group's leader gone, in ms. */
+  goneAt?: number
 }
 
 /** A conflict that the provider reported in a listing. */
@@ -140,8 +142,8 @@ interface EvidenceByCode {
   'denied-kind': { permission: string }
   /** `cells`: the `cellKey` of each cell that the counts came from. */
   'counts-implausible': Omit<Expectation, 'overriddenBy'> & { rule: 'refs' | 'tags'; cells?: readonly string[] }
-  /** Older versions stored no `targets` for a Swarm's plan. */
-  'plan-waiting': { plan: string; targets?: readonly string[] }
+  /** Older versions stored no `targets` for a Swarm's plan. `freesItself`: it waits only for room in the daily limit. */
+  'plan-waiting': { plan: string; targets?: readonly string[]; freesItself?: boolean }
   'fleet-kept': { fleet: string; boxes: readonly string[] }
   'fleet-held': { fleet: string; since: string }
   'removal-stuck': RemovalFindingEvidence

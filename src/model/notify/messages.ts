@@ -8,6 +8,8 @@ export interface OrphanNews {
   name: string
   /** The first sweep after this time deletes it. Null while sweeps only report. */
   deleteAfter: string | null
+  /** When and how its backstop ends it, in words. */
+  backstop?: string
   /** Null: unknown. */
   price: { perHour: number; currency: string } | null
   /** Opens the dashboard's hold dialog, and changes nothing by itself. */
@@ -22,11 +24,12 @@ export interface Notification extends Omit<EventView, 'seq'> {
   digest?: { shown: Notification[]; more: number }
 }
 
-const orphanLines = ({ resource, name, deleteAfter, price }: OrphanNews): string[] => [
+const orphanLines = ({ resource, name, deleteAfter, price, backstop }: OrphanNews): string[] => [
   `Resource: ${resource} (${name})`,
   deleteAfter === null
-    ? 'Deletion: not scheduled, because sweeps are in report mode or its quarantine has not started'
+    ? 'Deletion: not scheduled, because sweeps are not in delete mode or its quarantine has not started'
     : `Deletion: at the first sweep after ${deleteAfter}, unless it is held or needs approval`,
+  ...(backstop === undefined ? [] : [`Backstop: ${backstop}`]),
   `Cost: ${price ? `${price.perHour} ${price.currency} an hour` : 'unknown'}`,
 ]
 

@@ -4,7 +4,7 @@ import { waitText } from '../budget.ts'
 import type { Refused } from './record.ts'
 import { keepsFailing, stuckAfter, type Failing } from './retry.ts'
 import { canWithdraw, isOrphanCause, isOverRemoval } from './state.ts'
-import type { SweepMode } from '../settings/sweep.ts'
+import { deletesOrphans, type SweepMode } from '../settings/sweep.ts'
 import type { RemovalState } from './state.ts'
 
 export interface RemovalStatus extends Failing {
@@ -65,13 +65,14 @@ export const operatorAdvice = (one: RemovalStatus, mode: SweepMode): string => {
     return `${restoreCredentialsText(one.unreached)}, and the removal resumes; only if the account is gone for good, run ${close}`
   const manually = `delete it manually${one.byHand === '' ? '' : ` (${one.byHand})`}`
   if (one.state === 'gave-up')
-    return mode === 'delete' && !one.unlisted
+    return deletesOrphans(mode) && !one.unlisted
       ? `wait for a sweep to resume it after the quarantine; or ${manually}, then ${close}`
       : `${manually}, which is detected automatically; or ${close}`
   if (one.dueAt === null) return `check the reason; "leasehold stop LEASE" retries a lease's removal, and ${close} abandons it`
   const withdraw = canWithdraw(one) ? `; or ${close}` : ''
   if (one.heldBy !== null) return `lift what blocks it: ${one.heldBy}${withdraw}`
-  if (isOrphanCause(one.cause) && mode !== 'delete') return `switch to mode delete: no orphan is deleted in mode ${mode}${withdraw}`
+  if (isOrphanCause(one.cause) && !deletesOrphans(mode))
+    return `switch to mode approve or delete: no orphan is deleted in mode ${mode}${withdraw}`
   if (one.waitsUntil !== null) return `none: it ${waitText(one.waitsUntil)}`
   if (one.retryAt !== null && isContradicted(one))
     return `fix the ownership conflict before the retry at ${new Date(one.retryAt).toISOString()}; or ${close}`

@@ -6,7 +6,7 @@
  */
 import { hostReleaseBlockedBy } from '../host.ts'
 import { classifyLookUp } from '../provision/index.ts'
-import type { SweepMode } from '../settings/sweep.ts'
+import { deletesOrphans, type SweepMode } from '../settings/sweep.ts'
 import type { Stop } from '../installation/stop.ts'
 import { checkExhausted, confirmGone, verify } from './after-call.ts'
 import { decideBinding, needsBinding } from './bind.ts'
@@ -33,13 +33,18 @@ import type { Facts, MemberStates, ProviderFacts, Step } from './steps.ts'
 import { missingText } from './stopped.ts'
 
 /** The sweep mode governs orphans, also in the middle of a plan. An ended lease's box is deleted in every mode. */
-const modeBlock = ({ kind }: Removal, mode: SweepMode): string | null => (kind === 'orphan' && mode !== 'delete' ? `mode ${mode}` : null)
+const modeBlock = ({ kind }: Removal, mode: SweepMode): string | null =>
+  kind === 'orphan' && !deletesOrphans(mode) ? `mode ${mode}` : null
 
 export const blockOf = (
   removal: Removal,
   { target, holds, frozenScopes }: { target: RemovalTarget; holds: readonly HoldFacts[]; frozenScopes: readonly (string | Stop)[] },
   mode: SweepMode,
 ): string | null => blockedBy(target, holds, frozenScopes) ?? modeBlock(removal, mode)
+
+/** A call that was already accepted is still verified. */
+export const lacksApproval = ({ removal, mode }: Facts): boolean =>
+  mode === 'approve' && removal.kind === 'orphan' && removal.phase !== 'verifying' && removal.evidence?.found?.plan?.approval === undefined
 
 export const nextStep = (facts: Facts): Step => {
   const { removal, provider, block, reads } = facts
@@ -58,6 +63,9 @@ export const nextStep = (facts: Facts): Step => {
 
   // No hold, freeze, stop or sweep mode may apply.
   if (block !== null) return { kind: 'wait', reason: 'blocked', why: block }
+
+  // A removal that began in delete mode returns to the sweeps, which ask for its approval.
+  if (lacksApproval(facts)) return { kind: 'drop', why: 'sweeps are now in approve mode, and nobody approved this deletion' }
 
   // The removal, its create attempt and its members must agree.
   const mismatch = keyMismatch(removal, { attempt: removal.attempt, members: [...removal.members, ...removal.planned] })

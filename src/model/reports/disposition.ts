@@ -5,7 +5,7 @@
 import type { FindingCode } from '../codes.ts'
 import type { AnyEvidence, RecordedVerdict } from '../findings/evidence.ts'
 import type { SignCode } from '../keeping/signs.ts'
-import type { SweepMode } from '../settings/sweep.ts'
+import { deletesOrphans, type SweepMode } from '../settings/sweep.ts'
 import { keepsRestarting } from '../sweep/restarts.ts'
 import type { VerdictReason } from '../sweep/verdict-reasons.ts'
 import { reminderMs } from '../keeping/report.ts'
@@ -65,7 +65,8 @@ export const isBlockedOnRequest = (signs: readonly SignCode[] = []): boolean =>
 
 const keptIf = (isExplicit: boolean): Disposition => (isExplicit ? 'kept' : 'review')
 
-const ofOrphan = ({ mode }: Group): Disposition => (mode === 'delete' ? 'scheduled' : 'review')
+/** An orphan that needs approval is reviewed with its plan. */
+const ofOrphan = ({ mode }: Group): Disposition => (deletesOrphans(mode) ? 'scheduled' : 'review')
 
 const ofExpiry = (group: Group): Disposition =>
   isNearExpiry(group.verdict.until, group.firstSeenAt) ? ofOrphan(group) : keptIf(keepsOrphanExplicitly(group.verdict.signs))
@@ -122,7 +123,7 @@ const byReason: Record<VerdictReason, Rule<Group>> = {
   'protected.removal-unreadable': 'review',
   // In any other mode, the mode itself blocks the removal.
   'protected.removal-held': ({ verdict, mode }) =>
-    keptIf(mode === 'delete' && verdict.guessedLabels === undefined && isBlockedOnRequest(verdict.signs)),
+    keptIf(deletesOrphans(mode) && verdict.guessedLabels === undefined && isBlockedOnRequest(verdict.signs)),
   'protected.removal-closed': 'review',
   'unseen.owner-kind': 'in-use',
   'unseen.inconsistent': 'in-use',
@@ -187,13 +188,13 @@ export const dispositionOf = (survivor: Survivor): Disposition => {
     case 'group':
       return apply(byReason, survivor.verdict.reason, survivor)
     case 'finding':
-      return apply(byCode, survivor.code, survivor)
+      return survivor.evidence.freesItself ? 'scheduled' : apply(byCode, survivor.code, survivor)
     case 'direct':
       return ofDirectMachine(survivor)
   }
 }
 
-/** The codes whose findings need review whatever their evidence. */
+/** The codes whose findings need review whatever their evidence, except for a plan that waits only for the daily limit. */
 export const needsManualReview: ReadonlySet<string> = new Set(
   Object.keys(byCode).filter((code) => byCode[code as FindingCode] === 'review'),
 )

@@ -1,4 +1,4 @@
-/** The command that ends each item of the review queue. */
+/** The command that ends each item of the review queue, or shows what to decide. */
 import { projectFlag } from '../account.ts'
 import type { FindingCode } from '../codes.ts'
 import { shortPlanId } from '../sweep/limits.ts'
@@ -42,7 +42,7 @@ export const reviewCommand = ({ id, code, project, target, reason, plan, removal
   if (code === 'host-idle') return `leasehold admin hosts release ${target.id}`
   if (code === 'fleet-held') return `leasehold fleet scale ${target.name} --resume${inProject}`
   if (code === 'counts-implausible') return `leasehold sweep --override ${target.name}${inProject} --reason TEXT`
-  if (plan !== null) return `leasehold plans approve ${shortPlanId(plan)} --reason TEXT`
+  if (plan !== null) return `leasehold plans ${shortPlanId(plan)}`
   if (isRefused) return `leasehold explain ${id}`
   if (removal !== null && ofStoppedRemovals.has(code)) return removalCommand(removal)
   // No read shows that leftovers without tags are gone.

@@ -13,7 +13,7 @@ interface Policy {
 const isDuration = (value: unknown, leastSeconds: number): boolean => secondsOf(value) >= leastSeconds && secondsOf(value) <= 365 * 86_400
 
 const policyFields: Record<string, Field> = {
-  mode: [(value) => sweepModes.some((mode) => mode === value), 'report, delete or off'],
+  mode: [(value) => sweepModes.some((mode) => mode === value), 'report, approve, delete or off'],
   interval: [(value) => isDuration(value, 1), 'a duration from 1s to 365d, such as 15m'],
   grace: [(value) => isDuration(value, 0), 'a duration up to 365d, such as 1h'],
 }
@@ -22,6 +22,8 @@ const durations = ({ interval, grace }: Policy, variable: (name: string) => stri
   ...(interval === undefined ? {} : { [variable('INTERVAL_SECONDS')]: String(secondsOf(interval)) }),
   ...(grace === undefined ? {} : { [variable('GRACE_SECONDS')]: String(secondsOf(grace)) }),
 })
+
+const switchValues: Record<SweepMode, string> = { report: 'off', approve: 'approve', delete: 'on', off: 'off' }
 
 const isPairs = (value: unknown): boolean => Array.isArray(value) && value.every((pair) => typeof pair === 'string' && /^[^=]+=/.test(pair))
 
@@ -50,7 +52,7 @@ export const parseSweeps = (json: string | null): DeclaredSweeps => {
   for (const [provider, entry] of Object.entries(all.providers ?? {})) {
     const own: Policy = checkFields(entry, policyFields, `has an invalid entry "${provider}"`)
     const variable = (name: string): string => providerVariable(provider, name)
-    if (own.mode) variables[variable(own.mode === 'off' ? 'ENABLED' : 'DELETE')] = own.mode === 'delete' ? 'on' : 'off'
+    if (own.mode) variables[variable(own.mode === 'off' ? 'ENABLED' : 'DELETE')] = switchValues[own.mode]
     Object.assign(variables, durations(own, variable))
   }
   return { variables, providers: Object.keys(all.providers ?? {}), policyLabels }

@@ -6,14 +6,19 @@ import { type BackendTiming, fallbackTiming } from '../provision/timing.ts'
 import type { Setting } from './index.ts'
 import type { ProviderDefaults } from './provider.ts'
 
-export const sweepModes = ['report', 'delete', 'off'] as const
+export const sweepModes = ['report', 'approve', 'delete', 'off'] as const
 export type SweepMode = (typeof sweepModes)[number]
+
+/** Whether orphans can be deleted in this mode, with or without an approval. */
+export const deletesOrphans = (mode: SweepMode | null): boolean => mode === 'approve' || mode === 'delete'
 
 export interface SweepSettings {
   mode: Setting<SweepMode>
   intervalMs: Setting<number>
   graceMs: Setting<number>
   reportEveryMs: Setting<number>
+  /** The provider is in `delete` mode, although the global mode is `approve`. */
+  overridesApproval?: true
   /** In delete mode, idle dedicated hosts are released too. */
   releasesHosts?: true
   /** The `KEY=VALUE` pairs that are no wish to keep an orphan. */
@@ -40,7 +45,7 @@ const hostSwitch = 'LEASEHOLD_AWS_MAC_HOST_SWEEP_RELEASE'
 const ofAll: readonly SweepVariable[] = [
   {
     name: `${prefix}MODE`,
-    text: 'The sweep mode: `report` only reports orphans, `delete` deletes them after the grace period, `off` disables sweeps and overrides all other sweep settings.',
+    text: 'The sweep mode: `report` only reports orphans, `approve` deletes those that a person approves, `delete` deletes them after the grace period, `off` disables sweeps and overrides all other sweep settings.',
     fallback: '`report`',
   },
   {
@@ -50,7 +55,7 @@ const ofAll: readonly SweepVariable[] = [
   },
   {
     name: `${prefix}GRACE_SECONDS`,
-    text: 'The grace period before `delete` mode deletes an orphan. 0 in `delete` mode requires `serve --allow-zero-grace`.',
+    text: 'The grace period before an orphan can be deleted. 0 in `delete` mode requires `serve --allow-zero-grace`.',
     fallback: '900',
   },
   { name: `${prefix}REPORT_EVERY_SECONDS`, text: 'How often an open finding is reported again; 0: at every sweep.', fallback: '86400' },
@@ -59,7 +64,11 @@ const ofAll: readonly SweepVariable[] = [
 
 const ofOne = (provider: string): SweepVariable[] => [
   { name: providerVariable(provider, 'ENABLED'), text: 'Off: never sweep this provider, regardless of other settings.', fallback: 'on' },
-  { name: providerVariable(provider, 'DELETE'), text: 'On: `delete` for this provider; off: `report`.', fallback: 'the global mode' },
+  {
+    name: providerVariable(provider, 'DELETE'),
+    text: 'On: `delete` for this provider; off: `report`; `approve`: that mode.',
+    fallback: 'the global mode',
+  },
   {
     name: providerVariable(provider, 'INTERVAL_SECONDS'),
     text: 'How often this provider’s backends are swept.',
@@ -91,7 +100,9 @@ const readMode = (environment: Environment): Read<SweepMode> => {
   const text = given(environment, variable)
   if (text === null) return { ok: true, value: null }
   const mode = sweepModes.find((one) => one === text.toLowerCase())
-  return mode ? { ok: true, value: { value: mode, origin: `environment ${variable}` } } : refused(variable, text, 'report, delete or off')
+  return mode
+    ? { ok: true, value: { value: mode, origin: `environment ${variable}` } }
+    : refused(variable, text, 'report, approve, delete or off')
 }
 
 const words: Readonly<Record<string, boolean>> = { 1: true, true: true, yes: true, on: true, 0: false, false: false, no: false, off: false }
@@ -107,6 +118,17 @@ const readSwitch = (environment: Environment, variable: string): Read<boolean> =
   const on = switchOf(text)
   if (on === null) return refused(variable, text, '1, true, yes, on, 0, false, no or off')
   return { ok: true, value: { value: on, origin: `environment ${variable}` } }
+}
+
+const readProviderMode = (environment: Environment, provider: string): Read<SweepMode> => {
+  const variable = providerVariable(provider, 'DELETE')
+  const text = given(environment, variable)
+  if (text === null) return { ok: true, value: null }
+  const origin = `environment ${variable}`
+  if (text.toLowerCase() === 'approve') return { ok: true, value: { value: 'approve', origin } }
+  const on = switchOf(text)
+  if (on === null) return refused(variable, text, 'approve, 1, true, yes, on, 0, false, no or off')
+  return { ok: true, value: { value: on ? 'delete' : 'report', origin } }
 }
 
 const longestSeconds = 365 * 86_400
@@ -138,12 +160,11 @@ export const effectiveMode = (
   if (!global.ok) return global
   const enabled = readSwitch(environment, providerVariable(provider, 'ENABLED'))
   if (!enabled.ok) return enabled
-  const deletes = readSwitch(environment, providerVariable(provider, 'DELETE'))
-  if (!deletes.ok) return deletes
+  const own = readProviderMode(environment, provider)
+  if (!own.ok) return own
   if (global.value?.value === 'off') return { ok: true, mode: global.value }
   if (enabled.value?.value === false) return { ok: true, mode: { value: 'off', origin: enabled.value.origin } }
-  if (deletes.value) return { ok: true, mode: { value: deletes.value.value ? 'delete' : 'report', origin: deletes.value.origin } }
-  return { ok: true, mode: global.value ?? { value: 'report', origin: 'default' } }
+  return { ok: true, mode: own.value ?? global.value ?? { value: 'report', origin: 'default' } }
 }
 
 /**
@@ -179,7 +200,9 @@ export const sweepSettings = (
   if (!report.ok) return report
   const hosts = readSwitch(environment, hostSwitch)
   if (!hosts.ok) return hosts
+  const isApprovalGlobal = given(environment, `${prefix}MODE`)?.toLowerCase() === 'approve'
   const settings: SweepSettings = {
+    ...(isApprovalGlobal && mode.mode.value === 'delete' ? { overridesApproval: true } : {}),
     ...(hosts.value?.value === true ? { releasesHosts: true } : {}),
     mode: traced(mode.mode),
     intervalMs: traced(interval.value as Setting<number>),

@@ -47,7 +47,7 @@ const endedStatus = (lease: LeaseView, state: string, blocks: readonly Block[]):
     case 'returned':
       return status('returned', 'returned to its fleet', over)
     case 'wiping':
-      return status('wiping', 'being wiped', 'busy')
+      return blocks.includes('held') ? status('blocked', 'held', 'warn') : status('wiping', 'being wiped', 'busy')
     case 'held': {
       const outcome = blocks.join(', ') || (cleanup.needsPerson ? 'protected' : 'deletion blocked')
       return status('blocked', outcome, 'warn', `blocked by ${cleanup.heldBy}`)

@@ -1,7 +1,8 @@
 /**
  * Once a plan has exceeded the limit per sweep or the share, its resources need approval however few of them remain (I8). Otherwise a hold
- * on one resource would release all the others.
+ * on one resource would release all the others. So do the orphans of a plan that was saved outside `delete` mode, whatever the limits.
  */
+import type { SweepMode } from '../settings/sweep.ts'
 import type { LimitPolicy, PlanDecision } from './limits.ts'
 
 export interface ApprovalWait {
@@ -9,6 +10,8 @@ export interface ApprovalWait {
   keys: readonly string[]
   /** The highest limits under which the plan has waited. Restoring a lowered limit therefore releases nothing. */
   limits: LimitPolicy
+  /** The refs of the orphans in plans that were saved outside `delete` mode. */
+  bound?: readonly string[]
   /** A digest of the targets that the last notification was about. */
   notified?: string
 }
@@ -34,6 +37,7 @@ const highest = (a: LimitPolicy, b: LimitPolicy): LimitPolicy => ({
   ...b,
   perSweep: Math.max(a.perSweep, b.perSweep),
   sharePercent: Math.max(a.sharePercent, b.sharePercent),
+  perDay: Math.max(a.perDay, b.perDay),
   shareExempt: Math.max(a.shareExempt ?? 1, b.shareExempt ?? 1),
 })
 
@@ -43,9 +47,18 @@ export const joinWait = (wait: ApprovalWait, keys: readonly string[], limits: Li
   limits: wait.keys.length === 0 ? limits : highest(wait.limits, limits),
 })
 
-/** The daily limit frees itself, and a restarted orphan needs approval on its own account. */
+/** Returns what the wait and the mode mean for the orphans of a ref. */
+export const approvalMarks = (wait: ApprovalWait, mode: SweepMode): ((ref: string) => { awaitsApproval: boolean; isBound: boolean }) => {
+  const [keys, bound] = [new Set(wait.keys), new Set(wait.bound)]
+  return (ref) => ({ awaitsApproval: keys.has(ref), isBound: mode === 'approve' || bound.has(ref) })
+}
+
+export const bindRefs = (wait: ApprovalWait, refs: readonly string[]): ApprovalWait =>
+  refs.length === 0 ? wait : { ...wait, bound: [...new Set([...(wait.bound ?? []), ...refs])] }
+
+/** The daily limit frees itself, and an orphan that needs a person waits on its own account. */
 export const keepsWaiting = (decision: PlanDecision): boolean =>
-  decision.kind === 'wait' && decision.limit !== 'day' && decision.limit !== 'restarted'
+  decision.kind === 'wait' && decision.limit !== 'day' && decision.limit !== 'person'
 
 /** A release and the objects that it dropped have the same uid, but wait separately. */
 export const unitKey = (kind: string, uid: string): string => `${kind}/${uid}`

@@ -1,7 +1,7 @@
 /** Decides when a sweep lists, what its outcome is, and when the next one is due. Times are in ms. */
 import { counted } from '../../lib/counted.ts'
 import { cellsNot, listingFailure, type Inventory } from './inventory.ts'
-import type { SweepMode } from '../settings/sweep.ts'
+import { deletesOrphans, type SweepMode } from '../settings/sweep.ts'
 import { reasonOf, type VerdictReason } from './verdict-reasons.ts'
 
 export type SweepOutcome = 'clean' | 'unsettled' | 'failed'
@@ -75,7 +75,7 @@ export const gateOpen = (facts: GateFacts): GateReason[] => {
     ['instance-activity', since(facts.instanceActivityAt)],
     ['job-activity', since(facts.jobActivityAt)],
     ['last-not-clean', facts.lastOutcome !== null && facts.lastOutcome !== 'clean'],
-    ['orphan-open', facts.mode === 'delete' && facts.openOrphans > 0],
+    ['orphan-open', deletesOrphans(facts.mode) && facts.openOrphans > 0],
     ['report-due', facts.reportDueAt !== null && facts.reportDueAt <= facts.now],
     ['hold-ended', facts.holdEndsAt !== null && facts.holdEndsAt <= facts.now],
     ['permission-appeared', facts.deniedKindReadable],
@@ -102,6 +102,8 @@ export interface SweepFacts {
   /** The names of the orphans whose deletion is failing. */
   deletionsFailed: readonly string[]
   deletionsInProgress: number
+  /** A freeze blocks the deletions that are in progress. */
+  isFrozen?: boolean
   /** In a dry run: how many deletions a sweep would start. */
   deletionsToBegin?: number
   /** Orphans that wait, or were dropped because they changed. */
@@ -154,7 +156,8 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
   )
   const until = facts.settlingUntil ? ` until ${new Date(facts.settlingUntil).toISOString()}` : ''
   count(young, `group is too young to be classified${until}`, `groups are too young to be classified${until && `${until} at the latest`}`)
-  count(facts.deletionsInProgress, 'deletion is in progress', 'deletions are in progress')
+  if (facts.isFrozen) count(facts.deletionsInProgress, 'deletion is frozen', 'deletions are frozen')
+  else count(facts.deletionsInProgress, 'deletion is in progress', 'deletions are in progress')
   count(facts.deletionsToBegin ?? 0, 'deletion would begin', 'deletions would begin')
   // This counts in report mode too: a clean outcome would close the gate before the second inventory.
   count(facts.inQuarantine, 'orphan is in quarantine', 'orphans are in quarantine')

@@ -2,6 +2,7 @@
  * A sweep's plan, and its limits on count and share (I8). A plan within the limits starts, with a single canary for each new kind of
  * deletion. A plan beyond them does not start at all until an operator approves it by its hash.
  */
+import { counted } from '../../lib/counted.ts'
 import { compare } from './group.ts'
 
 export interface PlanEntry {
@@ -21,6 +22,8 @@ export interface PlanEntry {
   restarted?: true
   /** It was in a plan that exceeded the limit per sweep or the share, so any plan with it needs approval. */
   awaitsApproval?: boolean
+  /** It is deleted only with approval, because of the mode or of a plan that was saved outside `delete` mode. */
+  isBound?: boolean
 }
 
 export interface LimitPolicy {
@@ -96,18 +99,33 @@ export interface PlanContext {
   hash: (text: string) => string
 }
 
+export interface WaitingPlan<E extends PlanEntry = PlanEntry> {
+  kind: 'wait'
+  id: string
+  entries: readonly E[]
+  /** `day`: it fits the daily limit once older removals no longer count. `day-size`: it never does. `person`: no limit is involved. */
+  limit: 'sweep' | 'share' | 'earlier' | 'day' | 'day-size' | 'person'
+  allowed: number
+  why: string
+  whatToDo: string
+}
+
 export type PlanDecision<E extends PlanEntry = PlanEntry> =
   | { kind: 'empty' }
-  | { kind: 'begin'; id: string; entries: readonly E[]; later: readonly E[]; why: string | null }
-  | {
-      kind: 'wait'
-      id: string
-      entries: readonly E[]
-      limit: 'sweep' | 'share' | 'earlier' | 'day' | 'restarted'
-      allowed: number
-      why: string
-      whatToDo: string
-    }
+  | { kind: 'begin'; id: string; entries: readonly E[]; later: readonly E[]; why: string | null; waiting?: WaitingPlan<E> }
+  | WaitingPlan<E>
+
+/** The plan that a sweep saves for approval. Other entries may begin beside it. */
+export const waitingPlanOf = <E extends PlanEntry>(decision: PlanDecision<E> | undefined): WaitingPlan<E> | null => {
+  if (decision?.kind === 'begin') return decision.waiting ?? null
+  return decision?.kind === 'wait' ? decision : null
+}
+
+export const needsPerson = ({ restarted, isBound }: PlanEntry): boolean => restarted === true || isBound === true
+
+/** The entries of a waiting plan that no sweep deletes without approval. */
+export const entriesToApprove = <E extends PlanEntry>(plan: WaitingPlan<E> | null): readonly E[] =>
+  plan?.limit === 'day' ? plan.entries.filter(needsPerson) : (plan?.entries ?? [])
 
 const inOrder = <E extends PlanEntry>(entries: readonly E[]): E[] =>
   entries.toSorted((a, b) => compare(a.target, b.target) || compare(a.fingerprint, b.fingerprint))
@@ -139,11 +157,15 @@ export const mostApprovable = 2000
 export const allowedPerSweep = (oursInScope: number, policy: LimitPolicy): number =>
   Math.max(1, Math.min(policy.perSweep, Math.max(policy.shareExempt ?? 1, Math.floor((oursInScope * policy.sharePercent) / 100))))
 
+/** The most deletions that one plan can start without approval. */
+export const allowedPerPlan = (oursInScope: number, policy: LimitPolicy): number =>
+  Math.min(allowedPerSweep(oursInScope, policy), policy.perDay)
+
 const beyond = (
   entries: readonly PlanEntry[],
   context: PlanContext,
   policy: LimitPolicy,
-): { limit: 'sweep' | 'share' | 'earlier' | 'day'; allowed: number; why: string } | null => {
+): Pick<WaitingPlan, 'limit' | 'allowed' | 'why'> | null => {
   const count = entries.length
   const allowed = allowedPerSweep(context.oursInScope, policy)
   if (count > allowed) {
@@ -155,6 +177,12 @@ const beyond = (
       why: `the plan deletes ${count} of ${context.oursInScope} groups, and the limit per sweep is ${allowed} (based on ${policy.sharePercent}% of all groups)`,
     }
   }
+  if (count > policy.perDay)
+    return {
+      limit: 'day-size',
+      allowed: policy.perDay,
+      why: `the plan deletes ${counted(count, 'group')}, and the limit per day is ${policy.perDay}`,
+    }
   if (entries.some((entry) => entry.awaitsApproval))
     return { limit: 'earlier', allowed: 0, why: 'the plan includes resources of an earlier plan that exceeded the limit per sweep' }
   const remaining = Math.max(0, policy.perDay - context.begunInLastDay)
@@ -190,31 +218,37 @@ const tooMany = 'that is too many to review: find out why so much is orphaned, a
 const reviewAndApprove = (id: string): string =>
   `review it with "leasehold plans ${shortPlanId(id)}", then run "leasehold plans approve ${shortPlanId(id)} --reason TEXT"`
 
-/** @param eligible orphans whose quarantine has ended, in `delete` mode */
+const personText = (entries: readonly PlanEntry[]): string => {
+  const restarted = entries.flatMap((entry) => (entry.restarted ? [entry.target] : []))
+  const bound = entries.length - restarted.length
+  return [
+    ...(restarted.length > 0 ? [`someone started ${restarted.join(', ')} after a sweep had seen it stopped`] : []),
+    ...(bound > 0 ? [`${counted(bound, 'orphan was', 'orphans were')} planned in report or approve mode`] : []),
+  ].join('; ')
+}
+
+/** @param eligible orphans whose quarantine has ended */
 export const planRemovals = <E extends PlanEntry>(
   eligible: readonly E[],
   context: PlanContext,
   policy: LimitPolicy = defaultLimits,
 ): PlanDecision<E> => {
   if (eligible.length === 0) return { kind: 'empty' }
-  const entries = inOrder(eligible)
-  const id = planId(entries, context.hash)
-  const restarted = entries.filter((entry) => entry.restarted)
-  const automatic = entries.filter((entry) => !entry.restarted)
-  const restartText = `someone started ${restarted.map(({ target }) => target).join(', ')} after a sweep had seen it stopped`
-  // A restarted orphan delays no other. It gets its plan once they are gone.
-  const limit = automatic.length > 0 ? beyond(automatic, context, policy) : ({ limit: 'restarted', allowed: 0, why: restartText } as const)
-  if (limit) {
-    const wait = limit.limit === 'day' ? ', or wait until the daily limit has room' : ''
-    return {
-      kind: 'wait',
-      id,
-      entries,
-      ...limit,
-      whatToDo: entries.length > mostApprovable ? `${tooMany}${wait}` : `${reviewAndApprove(id)}${wait}`,
-    }
+  const waitFor = (entries: readonly E[], cause: Pick<WaitingPlan, 'limit' | 'allowed' | 'why'>): WaitingPlan<E> => {
+    const id = planId(entries, context.hash)
+    const approval = entries.length > mostApprovable ? tooMany : reviewAndApprove(id)
+    const whatToDo = cause.limit === 'day' ? `${approval}, or wait until the daily limit has room` : approval
+    return { kind: 'wait', id, entries, ...cause, whatToDo }
   }
+  const entries = inOrder(eligible)
+  // An orphan that needs a person delays no other.
+  const asked = entries.filter(needsPerson)
+  const automatic = entries.filter((entry) => !needsPerson(entry))
+  const byPerson = (): WaitingPlan<E> => waitFor(asked, { limit: 'person', allowed: 0, why: personText(asked) })
+  if (automatic.length === 0) return byPerson()
+  const limit = beyond(automatic, context, policy)
+  if (limit) return waitFor(entries, limit)
   const { now, later } = staged(automatic, context.canaries)
   const why = later.length === 0 ? null : `${later.length} wait until the first deletions of their kind and rule are verified`
-  return { kind: 'begin', id, entries: now, later: [...later, ...restarted], why: why ?? (restarted.length > 0 ? restartText : null) }
+  return { kind: 'begin', id: planId(automatic, context.hash), entries: now, later, why, ...(asked.length > 0 && { waiting: byPerson() }) }
 }

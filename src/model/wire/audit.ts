@@ -186,6 +186,8 @@ export type ReceiptVerdict = 'deleted' | 'hidden' | 'gone' | 'already-absent' | 
 export interface ReceiptRemovalView {
   removalID: string
   state: RemovalState
+  /** The verdict in a sentence, for display only. */
+  result?: string
   /**
    * deleted: a call was accepted, and absence is verified; hidden: the provider hid the resource instead of deleting it; gone: calls
    * were made, none is known to have been accepted, and absence is verified; already-absent: absence is verified without any call;

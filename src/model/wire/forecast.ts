@@ -57,6 +57,10 @@ export interface ForecastView {
     /** For display only. */
     reason: string
   } | null
+  /** The blocks that only a person lifts, for display only. */
+  blocked?: string | null
+  /** When the backstop stops or destroys the machine, for display only. */
+  backstop?: string | null
   /** The first end comes first. */
   ends: ForecastEndView[]
   /**

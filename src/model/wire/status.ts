@@ -36,7 +36,7 @@ export interface BudgetView {
 /** The effective sweep settings of a provider. */
 export interface SweepModeView {
   provider: string
-  mode: 'report' | 'delete' | 'off'
+  mode: 'report' | 'approve' | 'delete' | 'off'
   /** `default`, or the variable that sets the value. */
   origin: string
   intervalSeconds: number

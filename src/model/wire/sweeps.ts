@@ -30,6 +30,8 @@ export interface SweepPlanView {
   waiting: number
   why: string | null
   whatToDo: string | null
+  /** It waits only for room in the daily limit. */
+  freesItself?: boolean
 }
 
 /** One resource group that the plan deletes. The group is dropped from the plan if it changes before its removal starts. */
@@ -62,6 +64,8 @@ export interface PlannedRemoval {
   proof: string[]
   /** What blocks its deletion, or the outcome. Older versions omit it. */
   status?: ShownStatus
+  /** When the orphan's backstop stops or destroys it, for display only; missing if it has none. */
+  backstop?: string
 }
 
 /** An exact list of resources to delete. Deletion starts after approval. */
@@ -88,6 +92,10 @@ export interface PlanView {
   held: { target: string; by: string }[]
   /** For a newly approved plan, what currently blocks its removals. For an outdated one, the plan that replaces it. */
   warning?: string
+  /** For an outdated plan, the one that waits now. */
+  successorID?: string
+  /** For a plan that waits again: who cancelled it last, when and why. For display only. */
+  lastCancelled?: string
   /** The number of managed resource groups in the account at planning time. */
   oursInScope: number
   madeBy: string
@@ -104,6 +112,7 @@ export interface PlanView {
 /** A condition that blocks an action; `until` null: it does not expire. */
 export interface HeldBackView {
   kind?: 'hold' | 'freeze' | 'stop' | 'sign' | 'mode' | 'approval' | 'review' | 'account' | 'pause'
+  holdID?: string
   what: string
   /** Null if the block does not expire. */
   until: string | null
@@ -120,6 +129,8 @@ export interface SweepOrphanView {
   removalID: string | null
   eligibleAt: string | null
   heldBack: HeldBackView[]
+  /** When the orphan's backstop stops or destroys it, for display only; missing if it has none. */
+  backstop?: string
 }
 
 /** A resource with Leasehold's labels that this database cannot claim. */
@@ -156,7 +167,7 @@ export interface SweepView {
   /** null: the backend is gone. */
   provider: string | null
   scope: string | null
-  mode: 'report' | 'delete' | 'off'
+  mode: 'report' | 'approve' | 'delete' | 'off'
   /** `pending`: requested and not finished yet. */
   state: 'ended' | 'pending' | 'dry-run'
   /** What triggered the sweep. */
@@ -182,6 +193,14 @@ export interface SweepView {
   orphans: SweepOrphanView[] | null
   /** Resources with Leasehold labels that this database cannot claim. They are never deleted. */
   untracked?: UntrackedListView
+  /** The outcome, with what the sweep found. Older versions omit it. */
+  status?: ShownStatus
+  /** A freeze blocked its deletions. */
+  isFrozen?: boolean
+  /** Only when one sweep is read: up to 200 groups that it reported, each with its forecast now. */
+  found?: { target: string; name: string; reason: string; forecast?: ForecastView }[]
+  /** The plan that it saved for approval, or whose approved deletions it started. */
+  savedPlanID?: string
 }
 
 /** The explanation of a verdict or state. */

@@ -216,6 +216,8 @@ export interface FindingView {
   review: { action: 'resolve' | 'dismiss'; by: string; reason: string } | null
   /** Of an open finding: what accounts for its resources. `review`: nothing does. */
   disposition?: 'in-use' | 'scheduled' | 'kept' | 'review'
+  /** When the orphan's backstop stops or destroys it, for display only; missing if it has none. */
+  backstop?: string
   /** Only in a list with `forecast=true`, for open `orphan` and `protected` findings. */
   forecast?: ForecastView
   /** The requested filters that cannot be evaluated for this item: owner, kind, label. Only in a filtered list, if there are any. */

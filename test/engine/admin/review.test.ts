@@ -41,7 +41,7 @@ eachStore('the review queue', (open) => {
     expect(queue).toMatchObject({ findings: 2, resources: 12, oldestAgeSeconds: 60 + graceSeconds })
     expect(queue.items.map(({ command }) => command)).toEqual([
       expect.stringContaining(`leasehold admin removals acknowledge ${removal.id} --fingerprint `),
-      expect.stringMatching(/^leasehold plans approve pl_\w+ --reason/),
+      expect.stringMatching(/^leasehold plans pl_\w+$/),
     ])
     const metrics = await createMetrics({ ofProcess: false }).render({ status: await status(one), ...quietCleanup }, false)
     expect(metrics).toContain('\nleasehold_review_resources 12\n')

@@ -93,7 +93,7 @@ eachStore('sweeps on demand', (open) => {
       const rows = await listSweeps(w.engine.context, root, { limit: 10 })
       return rows.length > 0 ? rows : undefined
     }, 'it ended')
-    expect(await getSweep(w.engine.context, root, row?.id ?? '')).toEqual(row)
+    expect(await getSweep(w.engine.context, root, row?.id ?? '')).toEqual({ ...row, found: [] })
   })
 
   it('reports why each orphan waits and until when; in delete mode, also the removals it started', async () => {

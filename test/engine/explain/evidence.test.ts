@@ -126,6 +126,7 @@ eachStore('the evidence of an explanation', (open) => {
       what: `hold ${hold.id} on box record ${lease.instanceID}: looking (by root)`,
       until: hold.until,
       kind: 'hold',
+      holdID: hold.id,
     })
     await w.sweep()
     expect(await ask(w, key)).toMatchObject({ verdict: 'protected', heldBack: [{ until: hold.until }] })

@@ -209,7 +209,7 @@ eachStore('explain', (open) => {
     expect(view.verdict).toBe('held')
     expect(view.heldBack).toEqual([
       { what: mentions('freeze', 'all scopes', 'an outage'), until: null, kind: 'freeze' },
-      { what: mentions(hold.id, lease.id, 'looking into it'), until: hold.until, kind: 'hold' },
+      { what: mentions(hold.id, lease.id, 'looking into it'), until: hold.until, kind: 'hold', holdID: hold.id },
     ])
     expect(await ask(w, hold.id)).toMatchObject({
       type: 'hold',

@@ -31,8 +31,8 @@ describe('the effective mode of a provider', () => {
   })
 
   it.each<[Environment, RegExp]>([
-    [{ [global]: 'purge' }, /LEASEHOLD_ORPHAN_CLEANUP_MODE: must be report, delete or off, not "purge"/],
-    [{ [global]: 'true' }, /report, delete or off/],
+    [{ [global]: 'purge' }, /LEASEHOLD_ORPHAN_CLEANUP_MODE: must be report, approve, delete or off, not "purge"/],
+    [{ [global]: 'true' }, /report, approve, delete or off/],
     [{ [enabled]: 'maybe' }, /LEASEHOLD_AWS_ORPHAN_SWEEP_ENABLED.*"maybe"/],
     [{ [deletes]: 'delete' }, /LEASEHOLD_AWS_ORPHAN_SWEEP_DELETE/],
     [{ [deletes]: '2', [global]: 'off' }, /LEASEHOLD_AWS_ORPHAN_SWEEP_DELETE/],

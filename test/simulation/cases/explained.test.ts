@@ -41,7 +41,7 @@ eachStore('the explanation of a vanished machine', (open) => {
       expect(text).toMatch(fate)
       expect(text).not.toMatch(/Already deleted|resources are gone/)
     }
-    await expectLeftovers(/not be deleted.*"report".*MODE=delete/s)
+    await expectLeftovers(/not be deleted.*"report".*MODE=approve/s)
     one.settings.mode = 'delete'
     await expectLeftovers(/will be deleted.*leasehold sweep/s)
     await one.sweep()

@@ -14,7 +14,7 @@ afterAll(() => database.close())
 describe('generated worlds catch an engine that', () => {
   for (const { breaks, who, mutant, seed: recorded } of mutants)
     it(`${who} (${breaks})`, { timeout: 600_000 }, async () => {
-      const ending = breaks === 'explain' ? 'forecast' : 'accounted'
+      const ending = { explain: 'forecast', approval: 'promises', preview: 'promises' }[breaks] ?? 'accounted'
       const catches = async (seed) =>
         (await playWorld(database, seed, { mutant, ending })).violations.some(({ invariant }) => invariant === breaks)
       if (await catches(recorded)) return

@@ -272,6 +272,28 @@ export const mutants: readonly Named[] = [
     seed: 16,
     mutant: { provider: (provider) => (provider.rearm ? { ...provider, rearm: async () => {} } : provider) },
   },
+  { breaks: 'approval', who: 'forgets which orphans wait for approval', seed: 1, mutant: leavesOut(/^insert into "approval_waits"/) },
+  {
+    breaks: 'preview',
+    who: 'previews a lift with the hold still in place',
+    seed: 1,
+    mutant: { explain: (context) => ({ ...context, store: leavesOut(/^update "holds"/).store!(context.store) }) },
+  },
+  {
+    breaks: 'I4',
+    who: 'postpones the backstops of all machines by a year for a hold on one',
+    seed: 1,
+    mutant: {
+      store: between(
+        (query, go) => go(query),
+        async (tx) => {
+          const held = tx.db.selectFrom('holds').select('id').where('until_at', 'is', null)
+          const moved = tx.db.updateTable('attempts').set({ backstop_at: tx.now + 364 * 86_400_000 })
+          await moved.where((where) => where.exists(held)).execute()
+        },
+      ),
+    },
+  },
 ]
 
 const bare = <R extends FoundResource | ListedResource>(one: R): R => ({ ...one, labels: {} })

@@ -15,6 +15,7 @@ import { judgeEnd } from './end.ts'
 import { judgeFindings } from './findings.ts'
 import { checkForecasts } from './forecasts.ts'
 import { makePool } from './pools.ts'
+import { checkPromises } from './promises.ts'
 import { chanceOf, type Chance } from './random.ts'
 import { ownerKind } from './things.ts'
 import { openUniverse } from './universe.ts'
@@ -62,8 +63,8 @@ const unsweptNature = (nature: Nature): Nature => ({
 interface Options {
   mutant?: Mutant
   log?: Log
-  /** `forecast`: the world may have a pool, and it ends by checking what `explain` says. */
-  ending?: 'accounted' | 'forecast'
+  /** `forecast`: the world may have a pool, and it ends by checking what `explain` says. `promises`: see `promises.ts`. */
+  ending?: 'accounted' | 'forecast' | 'promises'
 }
 
 export const playWorld = async (
@@ -222,6 +223,9 @@ export const playWorld = async (
         wait,
         count,
       })
+    } else if (ending === 'promises') {
+      const drain = () => universe.drain()
+      await checkPromises({ chance: third, cloud, crew, database, watch, mutant, settings, users, people, now, wait, drain, count })
     } else if (watch.violations.length === 0) {
       // Long enough for holds to end and backstops to fire.
       if (nature.backstop) await wait(2_400_000, false)

@@ -150,7 +150,10 @@ const readSigns = async (
     isOrphan,
     ...(isOrphan &&
       mode !== 'delete' && {
-        warning: `sweep mode "${mode}" will not delete ${name}. Use delete mode within a day, or ${manualRemedy(group, keeping)}`,
+        warning:
+          mode === 'approve'
+            ? `sweep mode "approve" deletes ${name} only if you also approve its plan within a day; see "leasehold plans"`
+            : `sweep mode "${mode}" will not delete ${name}. Use delete mode within a day, or ${manualRemedy(group, keeping)}`,
       }),
   }
   return { keys, view }

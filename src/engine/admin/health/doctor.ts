@@ -241,10 +241,17 @@ const checkSweeps = async (session: Session, context: EngineContext, actor: Acto
       const every = briefDuration(one.intervalSeconds * 1000)
       const effect = {
         report: 'orphans are reported but not deleted',
+        approve: 'orphans are deleted only after their plan is approved',
         delete: `orphans are deleted after a grace period of ${briefDuration(one.graceSeconds * 1000)}`,
         off: 'sweeps are disabled',
       }[one.mode]
-      return ok(`${one.provider}: sweep mode`, `${one.mode} (${one.origin})${one.mode === 'off' ? '' : `, every ${every}`}: ${effect}`)
+      const check = ok(
+        `${one.provider}: sweep mode`,
+        `${one.mode} (${one.origin})${one.mode === 'off' ? '' : `, every ${every}`}: ${effect}`,
+      )
+      if (!context.sweepSettings(one.provider).overridesApproval) return check
+      const message = `${check.message}, without approval, although the global mode is approve`
+      return { ...check, level: 'warning', message, remedy: `remove the mode of provider ${one.provider} (${one.origin}), and restart` }
     })
 
 export const healthCheck = ({ project, backend, work, since, error }: FailingBackendView): DoctorCheck => ({

@@ -2,15 +2,13 @@
 import { storedPrice } from '../../../model/cost.ts'
 import { reviewGroups, type ReviewEntry, type ReviewSubject } from '../../../model/reports/review-groups.ts'
 import type { ReviewGroupView } from '../../../model/wire/index.ts'
-import { rowsIn } from '../../../store/bulk.ts'
 import type { FindingRow } from '../../../store/findings.ts'
 import { machinesNamed, type MachineRow } from '../../../store/running.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { entriesOf } from '../../sweep/approved.ts'
 import { findingView } from '../sweeps/findings.ts'
-import { findingsForReview } from './review-queue.ts'
+import { itemsForReview } from './review-queue.ts'
 
 /** By lease id, instance id and resource key. */
 const machinesByKey = (machines: readonly MachineRow[]): Map<string | null, MachineRow[]> => {
@@ -33,20 +31,19 @@ const readEntries = async (
   session: Session,
   context: EngineContext,
   project: string | null,
+  now: number,
 ): Promise<(ReviewEntry & { row: FindingRow })[]> => {
-  const waiting = await findingsForReview(session, context, project)
-  const planIds = waiting.flatMap(({ plan }) => plan ?? [])
-  const plans = new Map((await rowsIn(session, 'plans', 'id', planIds)).map((plan) => [plan.id, entriesOf(plan)]))
-  const targets = [...waiting.map(({ row }) => row.target_id), ...[...plans.values()].flat().map(({ target }) => target)]
+  const waiting = await itemsForReview(session, context, project, now)
+  const targets = waiting.flatMap(({ row, entries = [] }) => [row.target_id, ...entries.map(({ target }) => target)])
   const machines = machinesByKey(await machinesNamed(session, project, targets))
-  return waiting.map(({ row, code, reason, plan }) => {
+  return waiting.map(({ row, code, reason, plan, entries }) => {
     const subjectOf = (findingID: string, target: string, name: string): ReviewSubject => {
       // Two accounts can have the same resource id.
       const own = (machines.get(target) ?? []).filter((one) => one.resource_key !== target || one.scope === (row.scope ?? one.scope))
       const prices = new Map(own.map((machine) => [`${machine.scope} ${machine.resource_key}`, storedPrice(machine)]))
       return { findingID, name: own[0]?.name ?? name, prices }
     }
-    const planned = plans.get(plan ?? '')?.map(({ findingID, target, name }) => subjectOf(findingID ?? row.id, target, name))
+    const planned = entries?.map(({ findingID, target, name }) => subjectOf(findingID ?? row.id, target, name))
     const subjects = planned ?? [subjectOf(row.id, row.target_id, nameOf(row))]
     return { row, code, reason, plan, message: row.message, since: row.first_seen_at, subjects }
   })
@@ -55,7 +52,8 @@ const readEntries = async (
 /** @throws LeaseholdError forbidden */
 export const readReviewGroups = async (context: EngineContext, actor: Actor): Promise<ReviewGroupView[]> => {
   requireFull(actor)
-  const entries = await context.store.read((session) => readEntries(session, context, actor.project))
+  const now = await context.store.now()
+  const entries = await context.store.read((session) => readEntries(session, context, actor.project, now))
   // An untracked resource is not a recorded machine, so only its finding has its price.
   for (const entry of entries.filter(({ code }) => code === 'untracked')) {
     const { target, price } = await findingView(context, entry.row)

@@ -14,6 +14,11 @@ import type { Session } from '../../../store/store.ts'
 import type { EngineContext } from '../../context.ts'
 import { dispositionOfRow } from '../../reports/disposition.ts'
 import { scopesOfProject } from '../access/scopes.ts'
+import { isDeletedByPlan } from '../../../model/status/plan.ts'
+import type { PlannedRemoval } from '../../../model/wire/index.ts'
+import { planById } from '../../../store/plans.ts'
+import { orphanBackstops } from '../../explain/orphan-backstops.ts'
+import { entriesWithStatus } from '../sweeps/plan-status.ts'
 
 const mostItems = 20
 const pageSize = 1_000
@@ -22,6 +27,8 @@ interface Waiting extends Omit<ReviewFacts, 'removal'> {
   row: FindingRow
   removalId: string | null
   resources: number
+  /** Of a plan: the entries that an approval would delete. */
+  entries?: PlannedRemoval[]
 }
 
 const waitingOf = (context: EngineContext, row: FindingRow): Waiting[] => {
@@ -42,6 +49,13 @@ const waitingOf = (context: EngineContext, row: FindingRow): Waiting[] => {
   return [waiting]
 }
 
+const withEntries = async (session: Session, context: EngineContext, waiting: Waiting, now: number): Promise<Waiting> => {
+  const plan = waiting.plan === null ? undefined : await planById(session, waiting.plan)
+  if (plan === undefined) return waiting
+  const entries = (await entriesWithStatus(session, context, plan, now)).entries.filter(isDeletedByPlan)
+  return { ...waiting, entries, resources: entries.length }
+}
+
 export const findingsForReview = async (session: Session, context: EngineContext, project: string | null): Promise<Waiting[]> => {
   const scopes = project === null ? {} : { scopes: await scopesOfProject(session, project) }
   const filter = { project, ...scopes, state: 'open', dismissedAsResolved: true, limit: pageSize } as const
@@ -54,6 +68,13 @@ export const findingsForReview = async (session: Session, context: EngineContext
   return waiting
 }
 
+/** With the entries of each plan, as they are now. */
+export const itemsForReview = async (session: Session, context: EngineContext, project: string | null, now: number): Promise<Waiting[]> => {
+  const items: Waiting[] = []
+  for (const one of await findingsForReview(session, context, project)) items.push(await withEntries(session, context, one, now))
+  return items
+}
+
 /** Counts all that waits, and lists the oldest. */
 export const readReviewQueue = async (
   session: Session,
@@ -61,14 +82,21 @@ export const readReviewQueue = async (
   project: string | null,
   now: number,
 ): Promise<ReviewQueueView> => {
-  const waiting = await findingsForReview(session, context, project)
+  const waiting = await itemsForReview(session, context, project, now)
   const oldest = waiting.toSorted((a, b) => a.row.first_seen_at - b.row.first_seen_at).slice(0, mostItems)
   const removals = await removalsByIds(
     session,
     oldest.flatMap(({ removalId }) => removalId ?? []),
   )
   const stops = await listStops(session)
+  const backstops = await orphanBackstops(
+    session,
+    context,
+    oldest.map(({ row }) => row),
+    now,
+  )
   const items = oldest.map(({ row, removalId, resources, ...facts }) => {
+    const backstop = backstops.get(row.id)
     const open = removals.find(({ id, state }) => id === removalId && !isOverRemoval(state))
     const removal = open ? { id: open.id, fingerprint: awaitsAcknowledgement(stoppedOf(open)) ? fingerprintOf(open) : null } : null
     const awaitsAdoption = stops.some(({ scope }) => scope === everywhere || scope === row.scope)
@@ -76,7 +104,7 @@ export const readReviewQueue = async (
       findingID: row.id,
       code: row.code,
       target: row.target_id,
-      message: row.message,
+      message: backstop === undefined ? row.message : `${row.message} Unless it is deleted first: ${backstop}.`,
       resources,
       since: iso(row.first_seen_at),
       ageSeconds: Math.max(0, Math.floor((now - row.first_seen_at) / 1000)),

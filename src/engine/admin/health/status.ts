@@ -21,6 +21,7 @@ import { readNotCounted, visibleStops } from '../blocks/installation.ts'
 import { failingBackends } from './failing-backends.ts'
 import { readReviewQueue } from './review-queue.ts'
 import { countUntracked } from './untracked.ts'
+import { countExpiredActive } from '../../../store/running.ts'
 
 const countByState = async (session: Session, table: QueueTable, project: string | null): Promise<Record<string, number>> => {
   const where = project === null ? sql`` : sql`where project = ${project}`
@@ -56,6 +57,12 @@ export interface Running {
   expiryPaused: string | null
   applicationTroubles?: StatusView['applicationTroubles']
   notificationTroubles?: StatusView['notificationTroubles']
+}
+
+const countLeases = async (session: Session, project: string | null): Promise<Record<string, number>> => {
+  const counts = await countByState(session, 'leases', project)
+  const due = await countExpiredActive(session, project)
+  return due === 0 ? counts : { ...counts, active: (counts['active'] ?? due) - due, expired: (counts['expired'] ?? 0) + due }
 }
 
 export const readStatus = async (context: EngineContext, actor: Actor, running: Running): Promise<StatusView> => {
@@ -104,7 +111,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
         locksOf: locks.get(row.id) ?? [],
       })),
       counts: {
-        leases: await countByState(session, 'leases', project),
+        leases: await countLeases(session, project),
         instances: await countByState(session, 'instances', project),
         removals: await countRemovals(session, project),
         findings: Object.values(findingsByCode).reduce((sum, n) => sum + n, 0),

@@ -7,6 +7,7 @@ import {
   fingerprintOf,
   refusalOf,
   isInOtherAccount,
+  objectIn,
   remainingOf,
   remainingTexts,
   resourcesOf,
@@ -23,8 +24,8 @@ import { leftByFork, readInstallation } from '../../../store/installation.ts'
 import { lockInstances, instancesByIds, terminateInstances } from '../../../store/instances.ts'
 import { lockLeases, type LeaseRow } from '../../../store/leases.ts'
 import { markAcknowledged, markClosed } from '../../../store/removal-writes.ts'
-import { lockRemoval, removalsByIds, type RemovalRow } from '../../../store/removals.ts'
-import type { Tx } from '../../../store/store.ts'
+import { lockRemoval, removalsByIds, unfinishedRemovals, type RemovalRow } from '../../../store/removals.ts'
+import type { Session, Tx } from '../../../store/store.ts'
 import { requireApprover, seesProject, type Actor } from '../../actor.ts'
 import { whyOutOfReach } from '../../backends/account.ts'
 import type { EngineContext } from '../../context.ts'
@@ -34,6 +35,7 @@ import { auditOperator } from '../../operator-audit.ts'
 import { failLease } from '../../fail-lease.ts'
 import { getRemoval, removalNotFound } from './removals.ts'
 import { removalOfStrandedBox } from './stranded-box.ts'
+import type { RemovalEvidence } from '../../../model/removal/evidence.ts'
 
 const reasonOf = (reason: string): string => {
   const details = reason.trim()
@@ -254,3 +256,9 @@ export const withdrawRemoval = (context: EngineContext, actor: Actor, id: string
       throw new LeaseholdError('removal_not_stopped', `removal ${id} has already called the provider, or has finished`)
     return close(tx, actor, locked, reason, null)
   })
+
+const planOf = (row: RemovalRow): string | undefined => objectIn<RemovalEvidence>(row.evidence)?.found?.plan?.id
+
+/** The removals that have made no delete call, by the id of the plan that started them. */
+export const untouchedByPlan = async (session: Session, project: string | null): Promise<Map<string, RemovalRow[]>> =>
+  Map.groupBy((await unfinishedRemovals(session, project)).filter(isUntouched), (row) => planOf(row) ?? '')

@@ -34,6 +34,7 @@ import { removalsByIds, unfinishedRemovals, type RemovalRow } from '../../../sto
 import { requireFull, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../reports/validate-filters.ts'
+import { removalStatus } from '../../../model/status/removal.ts'
 
 const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted, attempt, config }: Related): RemovalStatus => ({
   id: row.id,
@@ -147,6 +148,7 @@ const view = (context: EngineContext, row: RemovalRow, related: Related, now: nu
     heldBy: row.held_by,
     waitsUntil: isoOrNull(waitsUntil(row)),
     stuck: isStuck(standing, now),
+    status: removalStatus({ state: row.state, stuck: isStuck(standing, now), heldBy: row.held_by }),
     nextStep: [operatorAdvice(standing, context.sweepSettings(row.provider).mode.value), ...warning].join('; '),
     ...(machine && destroyedAt !== null ? { destroyedAt: iso(destroyedAt) } : {}),
     members: membersOf(row),

@@ -19,6 +19,7 @@ import { conditionsOf, marked } from '../../reports/marks.ts'
 import { findingFacts, nothingKnown } from './finding-facts.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 import { dispositionOfRow } from '../../reports/disposition.ts'
+import { orphanBackstops } from '../../explain/orphan-backstops.ts'
 
 const quarantineView = (context: EngineContext, row: FindingRow): FindingView['quarantine'] => {
   const quarantine = row.code === 'orphan' ? quarantineOf(row) : null
@@ -57,36 +58,49 @@ const viewOf = (context: EngineContext, row: FindingRow, price: FindingView['pri
 const pricedAttempt = (row: FindingRow): string | null =>
   (row.code === 'orphan' || row.code === 'protected') && row.has_machine === 1 ? row.attempt_id : null
 
-/** Reads the prices of these findings, and returns the function that shows one of them. */
-const viewer = async (context: EngineContext, session: Session, rows: readonly FindingRow[]): Promise<(row: FindingRow) => FindingView> => {
+/** Reads the prices and backstops of these findings, and returns the function that shows one of them. */
+const viewer = async (
+  context: EngineContext,
+  session: Session,
+  rows: readonly FindingRow[],
+  now: number,
+): Promise<(row: FindingRow) => FindingView> => {
   const ids = rows.flatMap((row) => pricedAttempt(row) ?? [])
   const attempts = ids.length === 0 ? [] : await rowsIn(session, 'attempts', 'id', ids)
   const prices = new Map<string | null, FindingView['price']>(attempts.map((attempt) => [attempt.id, storedPrice(attempt)]))
   // An untracked resource has no attempt, so its sweep stored the price.
   const own = (row: FindingRow): FindingView['price'] => readEvidenceOf('untracked', row).price
-  return (row) => viewOf(context, row, (row.code === 'untracked' ? own(row) : prices.get(pricedAttempt(row))) ?? null)
+  const backstops = await orphanBackstops(session, context, rows, now)
+  return (row) => {
+    const view = viewOf(context, row, (row.code === 'untracked' ? own(row) : prices.get(pricedAttempt(row))) ?? null)
+    const backstop = backstops.get(row.id)
+    return backstop === undefined ? view : { ...view, backstop }
+  }
 }
 
-export const findingView = (context: EngineContext, row: FindingRow): Promise<FindingView> =>
-  context.store.read(async (session) => (await viewer(context, session, [row]))(row))
+export const findingView = async (context: EngineContext, row: FindingRow): Promise<FindingView> => {
+  const now = await context.store.now()
+  return context.store.read(async (session) => (await viewer(context, session, [row], now))(row))
+}
 
 /** A finding without a project, such as a stop of a whole account, is visible to the projects that it concerns. */
-export const getFinding = (context: EngineContext, actor: Actor, id: string): Promise<FindingView> =>
-  context.store.read(async (session) => {
+export const getFinding = async (context: EngineContext, actor: Actor, id: string): Promise<FindingView> => {
+  const found = await context.store.read(async (session) => {
     const [row] = await rowsIn(session, 'findings', 'id', [id])
     const { project } = actor
     const inScope = async (scope: string | null): Promise<boolean> =>
       scope === null || (await scopesOfProject(session, project ?? '')).has(scope)
-    if (row && (project === null || row.project === project || (row.project === null && (await inScope(row.scope)))))
-      return (await viewer(context, session, [row]))(row)
+    if (row && (project === null || row.project === project || (row.project === null && (await inScope(row.scope))))) return row
     throw new LeaseholdError(
       'not_found',
       `no finding "${id}" exists, or this token cannot read it; "leasehold findings" lists the open ones`,
     )
   })
+  return findingView(context, found)
+}
 
 export interface FindingsInput extends ReportFilter {
-  state?: 'open' | 'resolved'
+  state?: FindingFilter['state']
   code?: string[]
   backend?: string
   project?: string
@@ -124,7 +138,8 @@ const fitting = async (
 export const listFindings = async (context: EngineContext, actor: Actor, input: FindingsInput): Promise<FindingView[]> => {
   requireFull(actor)
   const { state = null, code = [], backend = null, limit } = input
-  const firstSeenUntil = conditionsOf(context.providers, input, await context.store.now()).createdUntil
+  const now = await context.store.now()
+  const firstSeenUntil = conditionsOf(context.providers, input, now).createdUntil
   return context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
     // A finding without a project is visible to every project that uses its account.
@@ -133,7 +148,7 @@ export const listFindings = async (context: EngineContext, actor: Actor, input: 
     const plain = input.owner === undefined && input.kind === undefined && input.label === undefined && input.disposition === undefined
     if (plain) {
       const rows = await list(session, filter)
-      return rows.map(await viewer(context, session, rows))
+      return rows.map(await viewer(context, session, rows, now))
     }
     const found = await fitting(context, session, filter, input)
     if (found.length === 0 && input.label !== undefined) await requireLabel(session, project, input.label)
@@ -141,6 +156,7 @@ export const listFindings = async (context: EngineContext, actor: Actor, input: 
       context,
       session,
       found.map(({ row }) => row),
+      now,
     )
     return found.map(({ row, shown }) => marked(view(row), shown))
   })

@@ -1,14 +1,11 @@
 /** Cancels a plan: its waiting and approved entries, and its removals that have made no delete call (I8). */
 import { LeaseholdError } from '../../../model/errors.ts'
-import { objectIn } from '../../../model/removal/record.ts'
-import type { RemovalEvidence } from '../../../model/removal/evidence.ts'
 import type { PlanView } from '../../../model/wire/index.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { restartQuarantineOf } from '../../../store/findings.ts'
 import { lockPlan, type PlanRow } from '../../../store/plans.ts'
-import { unfinishedRemovals, type RemovalRow } from '../../../store/removals.ts'
 import { lockScope } from '../../../store/scopes.ts'
-import type { Session, Tx } from '../../../store/store.ts'
+import type { Tx } from '../../../store/store.ts'
 import { requireApprover, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event, resolveAbout } from '../../record.ts'
@@ -18,16 +15,10 @@ import { droppedOf, entriesOf, planTargets } from '../../sweep/approved.ts'
 import { eachBounded } from '../../../lib/bounded.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { getPlan, planNotFound, resolvePlan } from './plans.ts'
-import { isUntouched, withdrawRemoval } from '../leases/removal-review.ts'
+import { untouchedByPlan, withdrawRemoval } from '../leases/removal-review.ts'
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
 
 const atOnce = 4
-
-/** The plan's removals that have made no delete call. */
-const untouchedOf = async (session: Session, row: PlanRow): Promise<RemovalRow[]> =>
-  (await unfinishedRemovals(session, row.project)).filter(
-    (one) => isUntouched(one) && objectIn<RemovalEvidence>(one.evidence)?.found?.plan?.id === row.id,
-  )
 
 /** Drops the pending entries, so that no sweep starts them. */
 const settle = async (tx: Tx, actor: Actor, row: PlanRow, waiting: readonly string[], untouched: number, reason: string): Promise<void> => {
@@ -79,7 +70,7 @@ export const dropPlan = async (context: EngineContext, actor: Actor, key: string
     await lockScope(tx, known.scope)
     const row = await lockPlan(tx, id)
     if (!row) throw planNotFound(key)
-    const untouched = await untouchedOf(tx, row)
+    const untouched = (await untouchedByPlan(tx, row.project)).get(id) ?? []
     const isOver = row.state === 'begun' || row.state === 'dropped'
     if (row.state === 'begun' && row.project === noProject)
       throw new LeaseholdError(
@@ -91,7 +82,7 @@ export const dropPlan = async (context: EngineContext, actor: Actor, key: string
     // A plan of an earlier version is the only record that its resources need approval.
     const wait = await loadWait(tx, row, row.project === noProject ? context.limits : orphanLimits(context))
     await saveWait(tx, row, wait)
-    await settle(tx, actor, row, wait.keys, untouched.length, why)
+    await settle(tx, actor, row, [...wait.keys, ...(wait.bound ?? [])], untouched.length, why)
     return untouched.map((one) => one.id)
   })
   await eachBounded(began, atOnce, async (removal) => {

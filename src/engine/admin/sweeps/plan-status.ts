@@ -4,18 +4,22 @@ import { blocksOn } from '../../../model/removal/blocks.ts'
 import type { RemovalEvidence } from '../../../model/removal/evidence.ts'
 import { resourceKey } from '../../../model/removal/identity.ts'
 import { objectIn, plannedOf } from '../../../model/removal/record.ts'
-import { cleanupState, isOrphanCause } from '../../../model/removal/state.ts'
+import { cleanupState, isOpenRemoval, isOrphanCause } from '../../../model/removal/state.ts'
 import type { Block } from '../../../model/status/lease.ts'
 import { entryStatus, type Outcome, type Progress } from '../../../model/status/plan.ts'
 import { noProject } from '../../../model/sweep/plans.ts'
 import type { PlannedRemoval, ShownStatus } from '../../../model/wire/index.ts'
 import { rowsIn } from '../../../store/bulk.ts'
-import type { Obstacles } from '../../../store/obstacles.ts'
+import { readObstacles, type Obstacles } from '../../../store/obstacles.ts'
 import type { PlanRow } from '../../../store/plans.ts'
 import { pruneRemovalsOfReleases } from '../../../store/prune/removals.ts'
 import type { RemovalRow } from '../../../store/removals.ts'
 import type { Session } from '../../../store/store.ts'
 import { droppedOf, entriesOf } from '../../sweep/approved.ts'
+import { readEvidence, type AnyEvidence } from '../../../model/findings/evidence.ts'
+import type { FindingRow } from '../../../store/findings.ts'
+import type { EngineContext } from '../../context.ts'
+import { readWaits } from './plan-waits.ts'
 
 /** By target. */
 const readBlocks = async (session: Session, plan: PlanRow, obstacles: Obstacles): Promise<Map<string, Block[]>> => {
@@ -44,13 +48,20 @@ const groupOutcome = (row: RemovalRow): Outcome => {
   return { kind: state === 'failed' || state === 'gave-up' ? 'failing' : 'deleting', why: row.error }
 }
 
-const groupOutcomes = async (session: Session, plan: PlanRow, started: readonly PlannedRemoval[]): Promise<Map<string, Outcome>> => {
+const groupOutcomes = async (
+  session: Session,
+  plan: PlanRow,
+  started: readonly PlannedRemoval[],
+  counts: (row: RemovalRow) => boolean = () => true,
+): Promise<Map<string, Outcome>> => {
   const refs = started.map(({ ref }) => ref)
   const attemptIds = (await rowsIn(session, 'attempts', 'ref', refs)).map(({ id }) => id)
   const removals = await rowsIn(session, 'removals', 'attempt_id', attemptIds, { order: ['opened_at', 'id'] })
   // A removal that a later plan resumed names that plan, so this plan's own removals only take precedence.
   const isOwn = (row: RemovalRow): number => Number(objectIn<RemovalEvidence>(row.evidence)?.found?.plan?.id === plan.id)
-  const since = removals.filter((row) => isOrphanCause(row.cause) && (row.continued_at ?? row.begun_at ?? row.opened_at) >= plan.made_at)
+  const since = removals.filter(
+    (row) => isOrphanCause(row.cause) && (row.continued_at ?? row.begun_at ?? row.opened_at) >= plan.made_at && counts(row),
+  )
   const ordered = since.toSorted((a, b) => isOwn(a) - isOwn(b))
   return new Map(
     ordered.flatMap((row) =>
@@ -77,24 +88,51 @@ const releaseOutcomes = async (session: Session, plan: PlanRow, started: readonl
   )
 }
 
-/** @param isOutdated a sweep dropped the plan before anyone approved or cancelled it */
+/** A sweep dropped the plan before anyone approved or cancelled it. */
+export const isOutdated = (plan: PlanRow): boolean =>
+  plan.state === 'dropped' && plan.approved_by === null && droppedOf(plan).every(({ by }) => by === null)
+
+const deletes = ({ state }: RemovalRow): boolean => state === 'gone' || isOpenRemoval(state)
+
+export type EntryWithStatus = PlannedRemoval & { status: ShownStatus }
+
+/** @returns with the findings of the entries that the plan has not started */
 export const entriesWithStatus = async (
   session: Session,
+  context: EngineContext,
   plan: PlanRow,
-  { obstacles, isOutdated }: { obstacles: Obstacles; isOutdated: boolean },
-): Promise<(PlannedRemoval & { status: ShownStatus })[]> => {
-  const entries = entriesOf(plan)
+  now: number,
+): Promise<{ entries: EntryWithStatus[]; findings: FindingRow[] }> => {
+  const all = entriesOf(plan)
   const pending = new Set(JSON.parse(plan.pending) as string[])
   const dropped = new Map(droppedOf(plan).map((one) => [one.target, one]))
-  const started = entries.filter(({ target }) => !pending.has(target) && !dropped.has(target))
-  const outcomes = await (plan.project === noProject ? releaseOutcomes : groupOutcomes)(session, plan, started)
-  const blocks = await readBlocks(session, plan, obstacles)
-  const progressOf = (target: string): Progress => {
-    if (isOutdated) return { kind: 'outdated' }
-    if (pending.has(target)) return { kind: 'pending' }
+  const isStarted = ({ target }: PlannedRemoval): boolean => !pending.has(target) && !dropped.has(target)
+  const [started, others] = [all.filter(isStarted), all.filter((entry) => !isStarted(entry))]
+  const isPrune = plan.project === noProject
+  const outcomes = await (isPrune ? releaseOutcomes(session, plan, started) : groupOutcomes(session, plan, started))
+  const elsewhere = await groupOutcomes(session, plan, isPrune ? [] : others, deletes)
+  const findings = await rowsIn(
+    session,
+    'findings',
+    'id',
+    others.flatMap(({ findingID }) => findingID ?? []),
+  )
+  const evidence = new Map<string | null, AnyEvidence>(findings.map((row) => [row.id, readEvidence(row)]))
+  const blocks = await readBlocks(session, plan, await readObstacles(session, now))
+  const waitOf = await readWaits(session, context, plan, now)
+  const outdated = isOutdated(plan)
+  const progressOf = (entry: PlannedRemoval): Progress => {
+    const { target } = entry
+    if (isStarted(entry)) return { kind: 'started', outcome: outcomes.get(target) }
     const drop = dropped.get(target)
-    if (drop === undefined) return { kind: 'started', outcome: outcomes.get(target) }
-    return drop.by === null ? { kind: 'changed' } : { kind: drop.isCancelled ? 'cancelled' : 'skipped', by: drop.by }
+    if (drop?.by != null) return { kind: drop.isCancelled ? 'cancelled' : 'skipped', by: drop.by }
+    const outcome = elsewhere.get(target)
+    if (outcome) return { kind: 'elsewhere', outcome }
+    const { goneAt, needsPerson } = evidence.get(entry.findingID) ?? {}
+    if (goneAt !== undefined) return { kind: 'vanished', at: goneAt }
+    if (drop) return { kind: outdated ? 'outdated' : 'changed' }
+    return { kind: 'pending', wait: entry.restarted || needsPerson ? { for: 'approval' } : waitOf(entry) }
   }
-  return entries.map((entry) => ({ ...entry, status: entryStatus(plan.state, progressOf(entry.target), blocks.get(entry.target) ?? []) }))
+  const entries = all.map((entry) => ({ ...entry, status: entryStatus(plan.state, progressOf(entry), blocks.get(entry.target) ?? []) }))
+  return { entries, findings }
 }

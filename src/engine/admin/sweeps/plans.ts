@@ -3,10 +3,10 @@ import { counted } from '../../../lib/counted.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { sha256 } from '../../../lib/sha256.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { allowedPerSweep, mostApprovable, planId, shortPlanId, type PlanEntry } from '../../../model/sweep/limits.ts'
+import { allowedPerPlan, mostApprovable, planId, shortPlanId, type PlanEntry } from '../../../model/sweep/limits.ts'
 import { blockedBy, blockingHold } from '../../../model/removal/blocks.ts'
 import type { PlanView } from '../../../model/wire/index.ts'
-import { appendEvents } from '../../../store/events.ts'
+import { appendEvents, lastEventAbout } from '../../../store/events.ts'
 import { listPlans as list, lockPlan, planById, plansByPrefix, type PlanRow } from '../../../store/plans.ts'
 import type { Session } from '../../../store/store.ts'
 import { ownerOf, requireApprover, requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
@@ -22,14 +22,17 @@ import { auditOperator } from '../../operator-audit.ts'
 import { requestSweepOf } from '../../../store/cleanups.ts'
 import { backendsFor, workFor, type SweepInput } from './sweeps.ts'
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
-import { joinWait } from '../../../model/sweep/approval-wait.ts'
+import { bindRefs, joinWait } from '../../../model/sweep/approval-wait.ts'
 import { readEvidenceOf } from '../../../model/findings/evidence.ts'
 import { lockScope } from '../../../store/scopes.ts'
 import { openAbout } from '../../../store/findings.ts'
 import { loadWait, planPlace, saveWait } from '../../sweep/approval-wait.ts'
 import { refOf } from '../../sweep/plan.ts'
-import { planStatus } from '../../../model/status/plan.ts'
-import { entriesWithStatus } from './plan-status.ts'
+import { isDeletedByPlan, planStatus } from '../../../model/status/plan.ts'
+import { orphanBackstops } from '../../explain/orphan-backstops.ts'
+import { deletesOrphans } from '../../../model/settings/sweep.ts'
+import { untouchedByPlan } from '../leases/removal-review.ts'
+import { entriesWithStatus, isOutdated } from './plan-status.ts'
 
 const atOnce = 4
 /** Hex digits after `pl_`. A shorter prefix could match a plan that was not reviewed. */
@@ -57,23 +60,36 @@ const view = (row: PlanRow, removals: PlanView['removals']): PlanView => ({
   settledAt: isoOrNull(row.settled_at),
 })
 
-/** Null unless a sweep dropped the plan before anyone approved or cancelled it. */
-const outdatedText = async (session: Session, row: PlanRow): Promise<string | null> => {
-  if (row.state !== 'dropped' || row.approved_by !== null || droppedOf(row).some(({ by }) => by !== null)) return null
+type Successor = Pick<PlanView, 'warning' | 'successorID'>
+
+/** Empty unless the plan is outdated. */
+const successorOf = async (session: Session, row: PlanRow): Promise<Successor> => {
+  if (!isOutdated(row)) return {}
   const [current] = await list(session, { project: row.project, backend: row.backend, state: 'waiting', limit: 1 })
   const next = current ? `review the current one with "leasehold plans ${shortPlanId(current.id)}"` : 'no plan waits for approval now'
-  return `this plan is outdated, and shows its resources as they were; ${next}`
+  return { warning: `this plan is outdated, and shows its resources as they were; ${next}`, ...(current && { successorID: current.id }) }
 }
 
-const namedViews = async ({ store }: EngineContext, rows: readonly PlanRow[]): Promise<PlanView[]> => {
-  const now = await store.now()
-  return store.read(async (session) => {
-    const obstacles = await readObstacles(session, now)
+/** A cancelled plan returns under the same id, so only its events tell of that. */
+const lastCancelledOf = async (session: Session, row: PlanRow): Promise<Pick<PlanView, 'lastCancelled'>> => {
+  const last = row.state === 'waiting' ? await lastEventAbout(session, row.id, 'plan.dropped') : undefined
+  if (last === undefined) return {}
+  const { reason } = JSON.parse(last.payload) as { reason: string }
+  return { lastCancelled: `last cancelled by ${last.actor} at ${iso(last.at)}: ${reason}` }
+}
+
+const namedViews = async (context: EngineContext, rows: readonly PlanRow[]): Promise<PlanView[]> => {
+  const now = await context.store.now()
+  return context.store.read(async (session) => {
     const views: PlanView[] = []
     for (const row of rows) {
       const madeByName = await ownerNameOf(session, row.made_by)
-      const warning = await outdatedText(session, row)
-      const removals = await entriesWithStatus(session, row, { obstacles, isOutdated: warning !== null })
+      const { entries, findings } = await entriesWithStatus(session, context, row, now)
+      const backstops = await orphanBackstops(session, context, findings, now)
+      const removals = entries.map((entry) => {
+        const backstop = backstops.get(entry.findingID ?? '')
+        return backstop === undefined ? entry : { ...entry, backstop }
+      })
       const status = planStatus(
         row.state,
         removals.map((one) => one.status),
@@ -81,7 +97,8 @@ const namedViews = async ({ store }: EngineContext, rows: readonly PlanRow[]): P
       views.push({
         ...view(row, removals),
         status,
-        ...(warning === null ? {} : { warning }),
+        ...(await successorOf(session, row)),
+        ...(await lastCancelledOf(session, row)),
         ...(madeByName === null ? {} : { madeByName }),
       })
     }
@@ -109,6 +126,7 @@ export const resolvePlan = async (session: Session, actor: Actor, key: string): 
 
 /**
  * Saves the eligible orphans as waiting plans, with the evidence for each. Starts no removal, whatever the mode and limits.
+ * Outside `delete` mode, the plan binds: its orphans need approval from then on, in every mode.
  * @returns one plan per backend with eligible orphans
  * @throws LeaseholdError forbidden, not_found, sweep_disabled; the signal's reason
  */
@@ -132,10 +150,14 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
       // The plan started during the listing. Saving it again would make it wait, and lose its approver.
       const before = await lockPlan(tx, id)
       if (before?.state === 'begun' && (before.settled_at ?? 0) >= askedAt) return before
-      if (eligible.entries.length > allowedPerSweep(eligible.oursInScope, work.limits)) {
-        const place = planPlace(backend, eligible.scope)
-        await saveWait(tx, place, joinWait(await loadWait(tx, place, work.limits), eligible.entries.map(refOf), work.limits))
-      }
+      const place = planPlace(backend, eligible.scope)
+      const wait = await loadWait(tx, place, work.limits)
+      const refs = eligible.entries.map(refOf)
+      // Orphans that already wait for a person count towards no limit.
+      const unbound = refs.filter((ref) => !wait.bound?.includes(ref))
+      if (work.settings.mode.value !== 'delete') await saveWait(tx, place, bindRefs(wait, refs))
+      else if (unbound.length > allowedPerPlan(eligible.oursInScope, work.limits))
+        await saveWait(tx, place, joinWait(wait, unbound, work.limits))
       await writePlan(tx, work, { ...eligible, id, why: null, madeBy: ownerOf(actor) })
       return planById(tx, id)
     })
@@ -147,12 +169,13 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
 export const listPlans = async (
   context: EngineContext,
   actor: Actor,
-  input: { project?: string; backend?: string; state?: PlanRow['state']; limit: number },
+  input: { project?: string; backend?: string; state?: PlanRow['state']; open?: boolean; limit: number },
 ): Promise<PlanView[]> => {
   requireFull(actor)
   const rows = await context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
-    return list(session, { project, backend: input.backend ?? null, state: input.state ?? null, limit: input.limit })
+    const filter = { project, backend: input.backend ?? null, state: input.state ?? null, limit: input.limit }
+    return list(session, input.open ? { ...filter, openOr: [...(await untouchedByPlan(session, project)).keys()] } : filter)
   })
   return namedViews(context, rows)
 }
@@ -173,8 +196,8 @@ const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | 
   // Prune has its own opt-ins, and plans only what they allow.
   if (row.project === noProject) return null
   const mode = context.sweepSettings(row.provider).mode
-  if (mode.value !== 'delete')
-    return `sweeps of "${row.provider}" are in mode ${mode.value} (${mode.origin}), so no orphan is deleted, even with approval. Set LEASEHOLD_ORPHAN_CLEANUP_MODE=delete`
+  if (!deletesOrphans(mode.value))
+    return `sweeps of "${row.provider}" are in mode ${mode.value} (${mode.origin}), so no orphan is deleted, even with approval. Set LEASEHOLD_ORPHAN_CLEANUP_MODE=approve, restart the coordinator, and approve again`
   return null
 }
 
@@ -219,8 +242,11 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
   const approved = await context.store.write(async (tx) => {
     const row = await lockPlan(tx, id)
     if (!row) throw planNotFound(key)
-    const why = (await outdatedText(tx, row)) ?? obstacle(context, actor, row)
-    if (why !== null) throw new LeaseholdError('plan_not_waiting', `plan ${id}: ${why}`)
+    const removals = (await entriesWithStatus(tx, context, row, tx.now)).entries.filter(({ status }) => status.code !== 'elsewhere')
+    const nothingLeft = `nothing is left to approve: each entry is held or went in another way; see "leasehold plans ${shortPlanId(id)}"`
+    const why =
+      (await successorOf(tx, row)).warning ?? obstacle(context, actor, row) ?? (removals.some(isDeletedByPlan) ? null : nothingLeft)
+    if (why !== null) throw new LeaseholdError('plan_not_waiting', `plan ${shortPlanId(id)}: ${why}`)
     await tx.db
       .updateTable('plans')
       .set({ state: 'approved', approved_by: actor.name, approved_at: tx.now, approval_reason: reason })
@@ -229,7 +255,6 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
     const backendId = `${row.project}/${row.backend}`
     const finding = await openAbout(tx, 'plan-waiting', 'backend', backendId)
     if (finding && readEvidenceOf('plan-waiting', finding).plan === id) await resolveAbout(tx, 'backend', [backendId], 'plan-waiting')
-    const removals = entriesOf(row)
     const payload = { removals: removals.length, reason }
     await appendEvents(tx, [event(tx, 'plan.approved', payload, { project: projectOf(row), actor: actor.name, targets: planTargets(row) })])
     await auditOperator(

@@ -14,6 +14,9 @@ import { dryRun } from '../../sweep/dry-run.ts'
 import { unenrolledWork, type SweepWork } from '../../sweep/load.ts'
 import { eachBounded } from '../../../lib/bounded.ts'
 import { reportOfRow, reportView, orphanView, pendingView, sweepRowView } from './views.ts'
+import { planById } from '../../../store/plans.ts'
+import { withTargetForecasts } from '../../explain/list-forecasts.ts'
+import { orphanBackstops } from '../../explain/orphan-backstops.ts'
 
 const pollMs = 500
 const dryRunsAtOnce = 4
@@ -66,8 +69,10 @@ export const backendsFor = async (context: EngineContext, actor: Actor, input: S
 const orphansOf = (context: EngineContext, backend: BackendRow, now: number): Promise<SweepOrphanView[]> =>
   context.store.read(async (session) => {
     const filter = { project: backend.project, state: 'open', codes: ['orphan'], backend: backend.name, limit: mostOrphans } as const
-    const subjects = await subjectsOf(session, await listFindings(session, filter))
-    return (await statusesOf(session, context, subjects, now)).map((one) => orphanView(one, now))
+    const findings = await listFindings(session, filter)
+    const backstops = await orphanBackstops(session, context, findings, now)
+    const statuses = await statusesOf(session, context, await subjectsOf(session, findings), now)
+    return statuses.map((one) => orphanView(one, now, backstops.get(one.findingId ?? '')))
   })
 
 /** A listing that began before the request does not count. */
@@ -154,16 +159,17 @@ const dryRunOne = async (context: EngineContext, backend: BackendRow, signal: Ab
         project: backend.project,
         scope: report.scope,
         quarantine,
-        plan: report.plan,
+        report,
       })),
       now,
     ),
   )
+  const backstops = new Map((await orphansOf(context, backend, now)).map(({ target, backstop }) => [target, backstop]))
   return reportView(
     aboutOf(backend),
     report,
     null,
-    status.map((one) => orphanView(one, now)),
+    status.map((one) => orphanView(one, now, backstops.get(one.target))),
   )
 }
 
@@ -201,13 +207,18 @@ export const listSweeps = async (
 /** @throws LeaseholdError not_found, also for one of another project */
 export const getSweep = async (context: EngineContext, actor: Actor, id: string): Promise<SweepView> => {
   requireFull(actor)
-  return context.store.read(async (session) => {
+  const { view, found } = await context.store.read(async (session) => {
     const row = await sweepById(session, id)
     if (!row || !seesProject(actor, row.project))
       throw new LeaseholdError(
         'not_found',
         `no sweep "${id}" exists, or this token cannot read it; "leasehold sweep list" shows recent sweeps`,
       )
-    return sweepRowView(row, (await providersOf(session, [row]))(row))
+    const report = reportOfRow(row)
+    // A plan within the limits starts without being saved.
+    const saved = await planById(session, report?.saved?.id ?? report?.plan?.id ?? '')
+    const bare = sweepRowView(row, (await providersOf(session, [row]))(row))
+    return { view: saved ? { ...bare, savedPlanID: saved.id } : bare, found: report?.found }
   })
+  return found ? { ...view, found: await withTargetForecasts(context, actor, found) } : view
 }

@@ -6,6 +6,7 @@ import type { SweepRow } from '../../../store/sweeps.ts'
 import { explainStatus, type OrphanStatus } from '../../explain/verdicts.ts'
 import type { Blocker } from '../../../model/explain/index.ts'
 import type { SweepReport } from '../../sweep/report.ts'
+import { sweepStatus } from '../../../model/status/sweep.ts'
 
 const blockerViews = (heldBack: readonly Blocker[]): HeldBackView[] =>
   heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) }))
@@ -39,7 +40,9 @@ export const pendingView = (about: About, mode: SweepView['mode']): SweepView =>
   orphans: null,
 })
 
-export const reportView = (about: About, report: SweepReport, id: string | null, orphans: SweepOrphanView[] | null): SweepView => ({
+const freesItself = ({ saved }: SweepReport): boolean => saved?.limit === 'day' && saved.targets.length === 0
+
+const bareView = (about: About, report: SweepReport, id: string | null, orphans: SweepOrphanView[] | null): SweepView => ({
   ...about,
   id,
   scope: report.scope,
@@ -63,10 +66,21 @@ export const reportView = (about: About, report: SweepReport, id: string | null,
   verdicts: report.verdicts,
   ...(report.forReview ? { forReview: report.forReview } : {}),
   // Reports of older versions may lack a field.
-  plan: report.plan && { ...report.plan, kind: report.plan.kind as 'begin', whatToDo: report.plan.whatToDo ?? null },
+  plan: report.plan && {
+    ...report.plan,
+    kind: report.plan.kind as 'begin',
+    whatToDo: report.plan.whatToDo ?? null,
+    ...(freesItself(report) && { freesItself: true }),
+  },
   orphans,
   ...(report.untracked ? { untracked: report.untracked } : {}),
+  ...(report.isFrozen && { isFrozen: true }),
 })
+
+export const reportView = (...given: Parameters<typeof bareView>): SweepView => {
+  const view = bareView(...given)
+  return { ...view, status: sweepStatus(view) }
+}
 
 /** Null until the sweep has finished. */
 export const reportOfRow = (row: SweepRow): SweepReport | null =>
@@ -84,7 +98,8 @@ const blockersOf = (one: OrphanStatus, now: number): readonly Blocker[] => {
   return one.stoppedBy === null ? [] : [{ what: one.stoppedBy, until: null }]
 }
 
-export const orphanView = (one: OrphanStatus, now: number): SweepOrphanView => ({
+export const orphanView = (one: OrphanStatus, now: number, backstop?: string): SweepOrphanView => ({
+  ...(backstop !== undefined && { backstop }),
   target: one.target,
   name: one.name,
   reason: one.verdict.reason,

@@ -128,7 +128,7 @@ const waitNow = (wanted: readonly Watched[], input: AdmitInput): ApprovalWait =>
     ]),
     wanted: plan.map(({ unit }) => keyOf(unit)),
     limits: input.limits,
-    allowedUnder: (limits) => allowedFor(plan, { ...input, limits }),
+    allowedUnder: (limits) => Math.min(allowedFor(plan, { ...input, limits }), limits.perDay),
   })
 }
 

@@ -1,0 +1,32 @@
+/** The status of a sweep: its outcome, and what it found. */
+import { counted } from '../../lib/counted.ts'
+import { dispositionOf } from '../reports/disposition.ts'
+import type { ShownStatus, SweepView } from '../wire/index.ts'
+
+const orphanCount = ({ verdicts }: SweepView): number =>
+  Object.entries(verdicts).reduce((sum, [reason, count]) => (reason.startsWith('orphan.') ? sum + count : sum), 0)
+
+/** The report of an older version has only the reasons, so it counts every group that may need review. */
+export const groupsForReview = ({ forReview, verdicts, mode }: SweepView): [reason: string, count: number][] => {
+  const mayNeedReview = (reason: string): boolean =>
+    !reason.startsWith('orphan.') &&
+    dispositionOf({ kind: 'group', verdict: { reason, until: null }, mode: mode ?? 'off', firstSeenAt: 0 }) === 'review'
+  return forReview ? Object.entries(forReview) : Object.entries(verdicts).filter(([reason]) => mayNeedReview(reason))
+}
+
+export const reviewCount = (sweep: SweepView): number => groupsForReview(sweep).reduce((sum, [, count]) => sum + count, 0)
+
+/** The stored outcome `clean` only means that the sweep need not be repeated soon, so it is shown only if nothing was found either. */
+export const sweepStatus = (sweep: SweepView, needsReview = false, dismissed = 0): ShownStatus => {
+  const [orphans, review] = [orphanCount(sweep), reviewCount(sweep) - dismissed]
+  const found = [
+    orphans > 0 && counted(orphans, 'orphan'),
+    review > 0 && `${counted(review, 'group needs', 'groups need')} review`,
+    (sweep.untracked?.count ?? 0) > 0 && `${sweep.untracked?.count} untracked`,
+    dismissed > 0 && counted(dismissed, 'dismissed finding'),
+    sweep.isFrozen === true && 'frozen',
+  ].filter(Boolean)
+  const code = sweep.outcome === 'clean' && (needsReview || found.length > 0) ? 'completed' : (sweep.outcome ?? 'unknown')
+  const tones: Record<string, ShownStatus['tone']> = { clean: 'good', failed: 'bad' }
+  return { code, text: [code, ...found].join(', '), tone: tones[code] ?? 'warn' }
+}
