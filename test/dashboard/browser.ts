@@ -76,3 +76,22 @@ export const checkLooks = async (page, name) => {
   }
   return found.map((problem) => `${name}, ${problem}`)
 }
+
+const hiddenButtons = () => {
+  const dialog = [...document.querySelectorAll('dialog[open]')].at(-1)
+  const box = dialog.getBoundingClientRect()
+  const [left, right] = [Math.max(0, box.left), Math.min(innerWidth, box.right)]
+  const isCut = (button) => button.getBoundingClientRect().left < left || button.getBoundingClientRect().right > right
+  const cut = [...dialog.querySelectorAll('button')].filter(isCut).map(({ textContent }) => textContent)
+  return dialog.scrollWidth > dialog.clientWidth ? [...cut, 'the content'] : cut
+}
+
+/** What the open dialog shows only after scrolling sideways, which a click in a test would do by itself. */
+export const checkDialog = async (page) => {
+  const found = []
+  for (const width of [320, 390, 640, 1920, 1280]) {
+    await page.setViewportSize({ width, height: 800 })
+    found.push(...(await page.evaluate(hiddenButtons)).map((name) => `${width} px: ${name} is out of view`))
+  }
+  return found
+}

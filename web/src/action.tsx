@@ -1,21 +1,14 @@
 /** The actions on leases, findings, plans, holds and freezes. Each says whether a machine will be deleted. */
 import type { ComponentChildren, JSX } from 'preact'
-import type { FindingView, FreezeView, HoldView, LeaseView, PlanView, ExplanationView } from '../../src/model/wire/index.ts'
+import type { FindingView, FreezeView, HoldView, LeaseView, PlanView } from '../../src/model/wire/index.ts'
 import { discardRefusal } from '../../src/model/keeping/discard-refusal.ts'
 import type { KeepingView } from '../../src/model/wire/keeping.ts'
+import { isDeletedByPlan } from '../../src/model/status/plan.ts'
+import { AfterAction } from './after-action.tsx'
 import { at, call, useData, viewer } from './api.ts'
 import { Action } from './dialog.tsx'
-import { afterLiftText } from './forecast.tsx'
 import { count, duration, sentence } from './format.ts'
 import { Notice } from './ui.tsx'
-
-const AfterLift = ({ hold: { targetType, targetID } }: { hold: HoldView }): JSX.Element => {
-  const isOne = targetType !== 'project' && targetType !== 'scope'
-  const { data, error } = useData<{ explanation: ExplanationView }>(isOne ? at`/explain/${targetID}` : null, 'once')
-  if (isOne && !data && !error) return <>Checking what follows…</>
-  const forecast = data?.explanation.forecast
-  return <>{(forecast && afterLiftText(forecast)) ?? 'An orphan, or the machine of an ended lease, can be deleted at once.'}</>
-}
 
 export const LiftHold = ({ hold }: { hold: HoldView }): JSX.Element => (
   <Action
@@ -24,7 +17,8 @@ export const LiftHold = ({ hold }: { hold: HoldView }): JSX.Element => (
     deletes
     effect={
       <span>
-        This hold no longer protects {hold.targetName ?? hold.targetID}. <AfterLift hold={hold} />
+        This hold no longer protects {hold.targetName ?? hold.targetID}.{' '}
+        <AfterAction subject={hold.targetID} action={{ afterLift: hold.id }} />
       </span>
     }
     send={async (reason) => (await call<{ hold: HoldView }>('DELETE', at`/holds/${hold.id}`, { reason })).hold.warning}
@@ -51,16 +45,9 @@ export const returnsToFleet = ({ fleet, keep, endedAt }: LeaseView): boolean => 
 export const stopLease = async (lease: LeaseView): Promise<void> =>
   void (await call('POST', at`/leases/${lease.id}/release`, returnsToFleet(lease) ? {} : { delete: true }))
 
-const keepingBlocks: readonly string[] = ['hold', 'freeze', 'stop', 'sign']
-
-/** What stopping the lease will do to its machine. */
-export const StopOutcome = ({ lease }: { lease: LeaseView }): JSX.Element => {
-  const { data, error } = useData<{ explanation: ExplanationView }>(at`/explain/${lease.id}`, 'once')
-  const end = returnsToFleet(lease) ? 'wiped for its fleet or deleted' : 'deleted'
-  if (!data) return <>{error ? `${end}, unless it is held` : 'checking…'}</>
-  const block = data.explanation.heldBack.find(({ kind = '' }) => keepingBlocks.includes(kind))
-  return <>{block ? `keeps running, blocked by ${block.what}` : end}</>
-}
+export const StopOutcome = ({ lease }: { lease: LeaseView }): JSX.Element => (
+  <AfterAction subject={lease.id} action={{ afterStop: returnsToFleet(lease) ? 'as-leased' : 'delete' }} />
+)
 
 export const Stop = ({ lease }: { lease: LeaseView }): JSX.Element => {
   const { slug, owner } = lease
@@ -70,13 +57,13 @@ export const Stop = ({ lease }: { lease: LeaseView }): JSX.Element => {
       label={returns ? 'Stop, wipe the machine' : 'Stop, delete the machine'}
       role="operator"
       owner={owner}
-      field={
-        <p>
-          {slug}: <StopOutcome lease={lease} />
-        </p>
-      }
+      field={false}
       deletes
-      effect={`The machine of ${slug} is ${returns ? 'wiped for its fleet or deleted' : 'deleted'}, and its data is lost. A hold or freeze delays this.`}
+      effect={
+        <span>
+          This ends the lease {slug}. <StopOutcome lease={lease} />
+        </span>
+      }
       send={() => stopLease(lease)}
     />
   )
@@ -114,9 +101,7 @@ export const Discard = ({ id }: { id: string }): JSX.Element | null => {
       send={async (reason) => {
         await call('POST', at`/keeping/${id}/discard`, { fingerprint, reason })
         if (warning !== undefined) return `The deletion of ${id} is approved for a day, but ${warning}`
-        return isOrphan
-          ? `The deletion of ${id} is approved for a day. Sweeps in delete mode will delete it after a quarantine.`
-          : undefined
+        return isOrphan ? `The deletion of ${id} is approved for a day. Sweeps will delete it after a quarantine.` : undefined
       }}
     />
   )
@@ -140,9 +125,12 @@ export const Dismiss = ({ finding }: { finding: FindingView }): JSX.Element => (
   />
 )
 
+/** A Swarm's plan is stored under its controller and cluster id, which no other page shows. */
+export const plannerText = ({ provider, backend }: PlanView): string => (provider === 'swarm' ? 'a Swarm' : backend)
+
 /** What an approval would delete, such as `2 machines`. */
 export const pendingText = (plan: PlanView): string => {
-  const due = plan.removals.filter(({ target, status }) => plan.pending.includes(target) && status?.code !== 'held')
+  const due = plan.removals.filter((entry) => (plan.state === 'begun' || plan.pending.includes(entry.target)) && isDeletedByPlan(entry))
   const areMachines = due.every(({ kind }) => ['machine', 'instance', 'vm', 'server'].includes(kind))
   const groups = count(due.length, plan.provider === 'swarm' ? 'release' : areMachines ? 'machine' : 'resource')
   return due.some(({ rule }) => rule.endsWith('undeclared')) ? `objects of ${groups}` : groups
@@ -158,18 +146,20 @@ export const PlanActions = ({ plan, blocks }: { plan: PlanView; blocks: Componen
       <Action
         label="Cancel plan, delete nothing"
         role="approver"
-        effect="This plan deletes nothing, and protects nothing: a later sweep can make a new plan, and a backstop still ends its machine."
+        effect="This plan then deletes nothing more. Orphans that need approval return in a new plan, and a backstop still ends its machine."
         send={send('drop')}
       />
-      <Action
-        label={`Approve, delete ${what}`}
-        role="approver"
-        deletes
-        effect={`${sentence(what)} will be permanently deleted, with all resources in the plan. Each is checked again first, and held ones are kept.`}
-        send={send('approve')}
-      >
-        {blocks}
-      </Action>
+      {plan.state === 'waiting' && plan.status?.code !== 'empty' && (
+        <Action
+          label={`Approve, delete ${what}`}
+          role="approver"
+          deletes
+          effect={`${sentence(what)} will be permanently deleted, with all resources in the plan. Each is checked again first, and held ones are kept.`}
+          send={send('approve')}
+        >
+          {blocks}
+        </Action>
+      )}
     </>
   )
 }

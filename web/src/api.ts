@@ -9,6 +9,8 @@ export const secret = createStore(localStorage.getItem(storageKey))
 export const viewer = createStore<SessionView | null>(null)
 /** The owner of the viewer's leases. */
 export const viewerOwner = (): string | undefined => viewer.get()?.owner ?? viewer.get()?.name
+/** The coordinator refused the last session. */
+export const sessionEnded = createStore(false)
 export const online = createStore(true)
 /** Grows whenever the data on the page may be stale. */
 export const revision = createStore(0)
@@ -31,6 +33,7 @@ export const setSecret = (value: string | null): void => {
   if (value === null) localStorage.removeItem(storageKey)
   else localStorage.setItem(storageKey, value)
   viewer.set(null)
+  sessionEnded.set(false)
   secret.set(value)
 }
 
@@ -80,7 +83,10 @@ export const call = async <T>(method: string, path: string, body?: object, signa
   if (response.ok) return answer as T
   const { error, message, reason = error } = answer as { error: string; message: string; reason?: string }
   const isSignIn = method === 'POST' && path === '/session'
-  if (reason === 'unauthorized' && !isSignIn && secret.get() === bearer) setSecret(null)
+  if (reason === 'unauthorized' && !isSignIn && bearer !== null && secret.get() === bearer) {
+    setSecret(null)
+    sessionEnded.set(true)
+  }
   throw new ApiError(error, message)
 }
 

@@ -14,11 +14,11 @@ export const SweepNow = ({ backend: { project, name } }: { backend: BackendView 
     label="Sweep now"
     role="operator"
     field={false}
-    effect={`This lists the account of ${name}, which can take a minute. In delete mode it also deletes the orphans whose quarantine has ended.`}
-    send={async () => {
+    effect={`This lists the account of ${name}, which can take a minute. Outside report mode it also deletes the orphans that are due and need no further approval.`}
+    send={async (_value, _form, isOpen) => {
       const [sweep] = (await call<{ sweeps: SweepView[] }>('POST', '/sweeps', { project, backend: name })).sweeps
       if (!sweep?.id || sweep.state === 'pending') return 'The sweep is still running. Its report will appear under "Recent sweeps".'
-      location.hash = link('sweeps', sweep.id)
+      if (isOpen()) location.hash = link('sweeps', sweep.id)
       return undefined
     }}
   />
@@ -103,7 +103,7 @@ export const StopMany = ({ leases, onStopped }: StopManyProps): JSX.Element => {
       owner={otherOwner === undefined ? owner : undefined}
       field={list}
       deletes
-      effect="The data on these machines is lost. A hold or freeze delays this."
+      effect="This ends these leases."
       send={send}
     />
   )

@@ -27,12 +27,14 @@ interface ActionProps {
   isBlocked?: boolean
   /** The dialog opens when the address has this query key. The user still has to confirm. */
   opensWith?: string
-  /** @returns a warning, if the answer has one */
-  send: (value: string, form: FormData) => Promise<string | undefined | void>
+  /**
+   * @param isOpen whether the dialog is still open; the action goes on if it is closed
+   * @returns a warning, if the answer has one
+   */
+  send: (value: string, form: FormData, isOpen: () => boolean) => Promise<string | undefined | void>
 }
 
 export const Action = ({ label, role, owner, field, effect, deletes, isBlocked, opensWith, send, children }: ActionProps): JSX.Element => {
-  const button = useRef<HTMLButtonElement>(null)
   const dialog = useRef<HTMLDialogElement>(null)
   const [state, setState] = useState<{ open?: boolean; busy?: boolean; error?: string }>({})
   const id = useId()
@@ -52,17 +54,19 @@ export const Action = ({ label, role, owner, field, effect, deletes, isBlocked, 
     event.stopPropagation()
     setState({ open: true, busy: true })
     const form = new FormData(event.currentTarget)
-    send(form.get('value') as string, form).then(
+    const own = dialog.current
+    const isOpen = (): boolean => own?.isConnected === true && own.open
+    send(form.get('value') as string, form, isOpen).then(
       (warning) => {
         lastWarning.set(warning ?? null)
-        dialog.current?.close()
+        own?.close()
         refresh()
       },
       (failure: unknown) => {
         const { code, message } = failure as ApiError
         const error = code === 'unreachable' ? `${message} The action may or may not have been applied.` : message
-        // A refresh can remove the button while its request runs.
-        if (button.current?.isConnected) setState({ open: true, error })
+        // The user may have closed the dialog, or a refresh removed it.
+        if (isOpen()) setState({ open: true, error })
         else lastWarning.set(`"${label}" failed: ${error}`)
       },
     )
@@ -75,14 +79,7 @@ export const Action = ({ label, role, owner, field, effect, deletes, isBlocked, 
   const why = allowed ? undefined : `Needs the role ${role} or admin${owner ? ', unless you own the lease' : ''}`
   return (
     <>
-      <button
-        ref={button}
-        type="button"
-        class={deletes ? 'danger' : ''}
-        disabled={!allowed}
-        title={why}
-        onClick={() => setState({ open: true })}
-      >
+      <button type="button" class={deletes ? 'danger' : ''} disabled={!allowed} title={why} onClick={() => setState({ open: true })}>
         {label}
       </button>
       {state.open && (
@@ -100,7 +97,7 @@ export const Action = ({ label, role, owner, field, effect, deletes, isBlocked, 
             {state.error && <Notice tone="bad">{sentence(state.error)}</Notice>}
             <div class="actions">
               <button type="button" onClick={() => dialog.current?.close()}>
-                Cancel
+                {state.busy ? 'Close' : 'Cancel'}
               </button>
               <button type="submit" class={deletes ? 'danger solid' : 'solid'} disabled={state.busy === true || isBlocked === true}>
                 {label}

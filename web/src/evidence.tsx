@@ -4,9 +4,9 @@ import type { ReceiptRemovalView, ReceiptView } from '../../src/model/wire/audit
 import type { EventView, ExplanationNodeView, ExplanationView, HoldView } from '../../src/model/wire/index.ts'
 import { AddHold, Discard, LiftHold } from './action.tsx'
 import { at, useData, withQuery, type Loaded } from './api.ts'
-import { readable, sentence } from './format.ts'
+import { eventText, readable, sentence } from './format.ts'
 import { link } from './route.ts'
-import { Badge, Card, Command, Empty, Fields, Load, Notice, Table, Time } from './ui.tsx'
+import { Card, Command, Empty, Fields, Load, Notice, Table, Time } from './ui.tsx'
 
 const Facts = ({ nodes }: { nodes: ExplanationNodeView[] }): JSX.Element => (
   <ul class="facts">
@@ -80,7 +80,7 @@ export const Why = ({ explained }: { explained: Explained }): JSX.Element => (
   </Card>
 )
 
-/** Offers to lift the holds on exactly this target, or else to hold what Leasehold could delete, and to discard what is kept. */
+/** Offers to lift the holds on this target, its lease or its resources, or else to hold what Leasehold could delete, and to discard what is kept. */
 export const KeepButtons = ({
   type,
   id,
@@ -90,7 +90,11 @@ export const KeepButtons = ({
   id: string
   explained: Explained
 }): JSX.Element | null => {
-  const holds = useData<{ holds: HoldView[] }>(withQuery('/holds', { target: id })).data?.holds
+  const blocking = new Set(explained.data?.explanation.heldBack.map(({ holdID }) => holdID))
+  // A hold on a project or an account covers more than this page shows.
+  const isOwn = ({ id: holdID, targetID, targetType }: HoldView): boolean =>
+    targetID === id || (blocking.has(holdID) && targetType !== 'project' && targetType !== 'scope')
+  const holds = useData<{ holds: HoldView[] }>('/holds').data?.holds.filter(isOwn)
   const verdict = explained.error?.code === 'not_found' ? 'gone' : explained.data?.explanation.verdict
   // A retained box is deleted with Stop, and the coordinator refuses to discard it.
   const isKept = (verdict === 'held' || verdict === 'protected') && explained.data?.explanation.reason !== 'held.retained'
@@ -121,9 +125,9 @@ export const Timeline = ({ target }: { target: string }): JSX.Element => (
           <Empty>No events are stored for this. Events expire after the time in the setting eventsTtlSeconds.</Empty>
         ) : (
           <ol class="timeline">
-            {events.map(({ id, seq, level, message, actor, at: time }) => (
+            {events.map(({ id, seq, level, actor, at: time, ...event }) => (
               <li key={id} class={level}>
-                <a href={link('events', String(seq))}>{sentence(message)}</a>
+                <a href={link('events', String(seq))}>{eventText(event)}</a>
                 <small class="muted">
                   <Time at={time} /> by {actor}
                 </small>
@@ -136,8 +140,6 @@ export const Timeline = ({ target }: { target: string }): JSX.Element => (
   </Card>
 )
 
-const outcomes: Record<string, string> = { called: 'requested, not verified', 'not-called': 'not requested' }
-
 const Deletion = ({ removal }: { removal: ReceiptRemovalView }): JSX.Element => {
   const approval = removal.found?.planApproval
   const proofOf = (id: string): ReceiptRemovalView['proofs'][number] | undefined =>
@@ -146,7 +148,7 @@ const Deletion = ({ removal }: { removal: ReceiptRemovalView }): JSX.Element => 
     <>
       <Fields
         of={{
-          Outcome: <Badge text={outcomes[removal.verdict] ?? removal.verdict} />,
+          Outcome: removal.result,
           Summary: sentence(removal.summary),
           Cause: sentence(removal.causeText),
           'Ordered by': removal.orderedBy,

@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { capSeconds } from '../../src/model/lease/clocks.ts'
 import type { LeaseView, ProjectView } from '../../src/model/wire/index.ts'
-import { at, call, useData, type ApiError } from './api.ts'
+import { at, call, serverNow, useData, type ApiError } from './api.ts'
 import { Action } from './dialog.tsx'
 import { duration } from './format.ts'
 import { useNow } from './ui.tsx'
@@ -46,24 +46,36 @@ const Choices = ({ lease, room }: { lease: LeaseView; room: number }): JSX.Eleme
 }
 
 /** An earlier try may have succeeded although its answer was lost. */
-const extendOnce = async (id: string, fromTtlSeconds: number, bySeconds: number): Promise<LeaseView> => {
+const extendOnce = async (
+  id: string,
+  fromTtlSeconds: number,
+  bySeconds: number,
+  onChanged: (lease: LeaseView) => void,
+): Promise<LeaseView> => {
   try {
     return (await call<Answer>('POST', at`/leases/${id}/extend`, { bySeconds, fromTtlSeconds })).lease
   } catch (error) {
     if ((error as ApiError).code !== 'cannot_extend') throw error
     const { lease } = await call<Answer>('GET', at`/leases/${id}`)
-    if (lease.ttlSeconds < fromTtlSeconds + bySeconds) throw error
-    return lease
+    if (lease.ttlSeconds >= fromTtlSeconds + bySeconds) return lease
+    if (lease.ttlSeconds === fromTtlSeconds) throw error
+    onChanged(lease)
+    const left = duration((Date.parse(lease.createdAt) - serverNow()) / 1000 + lease.ttlSeconds)
+    throw new Error(`Someone else has extended the lease, and its TTL now ends in ${left}. Confirm again to extend it further.`, {
+      cause: error,
+    })
   }
 }
 
-export const Extend = ({ lease }: { lease: LeaseView }): JSX.Element => {
+export const Extend = ({ lease: shown }: { lease: LeaseView }): JSX.Element => {
+  const [changed, setChanged] = useState<LeaseView | null>(null)
+  const lease = changed && changed.ttlSeconds > shown.ttlSeconds ? changed : shown
   const { id, slug, owner } = lease
   const projects = useData<{ projects: ProjectView[] }>('/projects', 'once').data?.projects
   const most = projects?.find(({ name }) => name === lease.project)?.maxTtlSeconds ?? capSeconds
   const room = most - lease.ttlSeconds
   const send = async (value: string, form: FormData): Promise<string | undefined> => {
-    const extended = await extendOnce(id, Number(form.get('from')), Number(value))
+    const extended = await extendOnce(id, Number(form.get('from')), Number(value), setChanged)
     if (form.has('idle')) {
       await call('POST', at`/leases/${id}/heartbeat`, { idleTimeoutSeconds: extended.ttlSeconds }).catch((error: unknown) => {
         throw new Error(`The TTL was extended, but the idle timeout was not: ${(error as ApiError).message}`)
@@ -80,7 +92,7 @@ export const Extend = ({ lease }: { lease: LeaseView }): JSX.Element => {
       owner={owner}
       field={
         room > 0 ? (
-          <Choices key={most} lease={lease} room={room} />
+          <Choices key={`${most} ${changed?.ttlSeconds}`} lease={lease} room={room} />
         ) : (
           <p>The TTL is at its maximum of {duration(most)}. Create a new lease.</p>
         )

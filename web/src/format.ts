@@ -34,11 +34,10 @@ const localTime = (text: string): string => new Date(text).toLocaleString([], { 
 const verdictCode =
   /\b(?:tracked|held|inFlight|settling|orphan|missing|foreign|contradiction|protected|unseen)\.([a-z]+(?:-[a-z]+)*)(?![\w/@]|\.\w)/g
 
-/** The coordinator writes its messages for terminals and logs. This gives them local times and durations, and drops their codes. */
+/** The coordinator writes its messages for terminals and logs. This gives them local times, and drops their codes. */
 export const readable = (text: string): string =>
   text
     .replace(/\b(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d)?)(?:\.\d+)?(?:Z| UTC)/g, (_all, day, time) => localTime(`${day}T${time}Z`))
-    .replace(/(?<![\d.])\b(\d{2,}) s\b/g, (_all, seconds) => duration(Number(seconds)))
     .replace(new RegExp(` ?[[(]${verdictCode.source}[\\])]`, 'g'), '')
     .replace(verdictCode, (code) => code.replace('.', ', ').replaceAll('-', ' '))
     .replace(/\binFlight\b/g, 'in progress')
@@ -61,8 +60,10 @@ export const shortPlanId = (id: string): string => id.slice(0, 15)
 /** One word of a shell command. */
 export const quoted = (word: string): string => (/^[\w./:@=+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`)
 
-/** A blocked or stuck removal keeps its stored state, which would hide that. */
-export const removalState = ({ state, stuck, heldBy }: { state: string; stuck: boolean; heldBy: string | null }): string => {
-  if (stuck) return 'stuck'
-  return heldBy === null || state === 'gone' || state === 'closed' ? state : 'blocked'
+/** Only the seconds that are values of the payload become durations, so that a reason stays as it was typed. */
+export const eventText = ({ message, payload }: { message: string; payload: object }): string => {
+  const isValue = (seconds: string): boolean => Object.values(payload).includes(Number(seconds))
+  return sentence(
+    message.replace(/(?<![\d.])\b(\d{2,}) s\b/g, (all, seconds: string) => (isValue(seconds) ? duration(Number(seconds)) : all)),
+  )
 }

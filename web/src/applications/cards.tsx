@@ -3,12 +3,12 @@ import type { JSX } from 'preact'
 import type { PruneSweepView } from '../../../src/model/wire/prune.ts'
 import type { ApplicationView, HistoryView } from '../../../src/model/wire/swarm.ts'
 import { ruleTexts } from '../../../src/model/prune/sweep/rules.ts'
-import type { HoldView } from '../../../src/model/wire/index.ts'
+import type { HoldView, PlanView } from '../../../src/model/wire/index.ts'
 import { AddHold, LiftHold } from '../action.tsx'
 import { at, useData, withQuery } from '../api.ts'
 import { sentence } from '../format.ts'
 import { link, releaseKey } from '../route.ts'
-import { Badge, Card, Empty, Load, Notice, Table, Time } from '../ui.tsx'
+import { Badge, Card, Empty, Load, Notice, Status, Table, Time } from '../ui.tsx'
 
 export const Services = ({ services }: ApplicationView['rollout']): JSX.Element => (
   <Card title="Services">
@@ -76,6 +76,16 @@ export const Commits = ({ name }: { name: string }): JSX.Element => (
   </Card>
 )
 
+/** The plan may have been approved or cancelled since the last prune sweep. */
+const PlanNotice = ({ id }: { id: string }): JSX.Element => (
+  <Notice tone="warn">
+    <span>
+      Prune plan: <Status of={useData<{ plan: PlanView }>(at`/plans/${id}`).data?.plan.status} />
+    </span>
+    <a href={link('plans', id)}>Open the plan</a>
+  </Notice>
+)
+
 const Waiting = ({ sweeps, of }: { sweeps: PruneSweepView[]; of: ApplicationView | undefined }): JSX.Element => {
   const itemsOf = ({ items }: PruneSweepView): PruneSweepView['items'] =>
     items.filter(({ application, stage }) => (!of || application === of.name) && stage !== 'gone' && stage !== 'withdrawn')
@@ -84,12 +94,7 @@ const Waiting = ({ sweeps, of }: { sweeps: PruneSweepView[]; of: ApplicationView
   const isKnown = own.length > 0 && own.every(({ gate }) => gate === 'open' || gate === 'needs-approval')
   return (
     <>
-      {blocked.map(({ why, plan }) => (
-        <Notice tone="warn">
-          <span>{plan ? 'A prune plan needs approval.' : sentence(why)}</span>
-          {plan && <a href={link('plans', plan.id)}>Open the plan</a>}
-        </Notice>
-      ))}
+      {blocked.map(({ why, plan }) => (plan ? <PlanNotice id={plan.id} /> : <Notice tone="warn">{sentence(why)}</Notice>))}
       <Table
         rows={own.flatMap(itemsOf)}
         columns={{

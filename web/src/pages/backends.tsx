@@ -7,8 +7,9 @@ import { Freeze } from '../action.tsx'
 import { BlocksOf } from '../alerts.tsx'
 import { at, useData, withQuery } from '../api.ts'
 import { SweepNow } from '../daily-actions.tsx'
+import { Deletion } from '../forecast.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
-import { quoted, sentence, shortPlanId } from '../format.ts'
+import { quoted, readable, sentence, shortPlanId } from '../format.ts'
 import { link } from '../route.ts'
 import {
   Badge,
@@ -21,6 +22,7 @@ import {
   NotFound,
   Notice,
   Page,
+  Status,
   StatusCell,
   Table,
   Time,
@@ -43,7 +45,7 @@ const LastSweep = ({ backend }: { backend: BackendView }): JSX.Element => {
   if (!sweep) return <span class="muted">{error ? 'could not be read' : data ? 'none yet' : '…'}</span>
   return (
     <>
-      <Badge text={sweep.outcome ?? sweep.state} /> <Time at={sweep.endedAt} />
+      <Status of={sweep.status} /> <Time at={sweep.endedAt} />
       <small class="muted">
         {sweep.mode} mode, {covered(sweep)}
         {Boolean(sweep.untracked?.count) && `, ${sweep.untracked?.count} untracked`}
@@ -135,6 +137,27 @@ const Untracked = ({ sweep: { untracked } }: { sweep: SweepView }): JSX.Element 
   )
 }
 
+const verdictText = (code: string): string => verdictReasons[code as VerdictReason]?.text ?? sentence(code)
+
+const Found = ({ sweep: { found = [] } }: { sweep: SweepView }): JSX.Element | null =>
+  found.length === 0 ? null : (
+    <Card title="What it found">
+      <Table
+        rows={found}
+        columns={{
+          Resource: ({ name, target }) => (
+            <>
+              <a href={link('resources', target)}>{name}</a>
+              <small class="muted mono">{target}</small>
+            </>
+          ),
+          Verdict: ({ reason }) => verdictText(reason),
+          'Deletion, as of now': ({ forecast }) => <Deletion forecast={forecast} />,
+        }}
+      />
+    </Card>
+  )
+
 const sweepColumns: Columns<SweepView> = {
   Sweep: ({ id, endedAt }) =>
     id && (
@@ -142,7 +165,7 @@ const sweepColumns: Columns<SweepView> = {
         <Time at={endedAt} />
       </a>
     ),
-  Outcome: ({ outcome, state }) => <Badge text={outcome ?? state} />,
+  Outcome: StatusCell,
   Mode: ({ mode }) => mode,
   Coverage: covered,
   Resources: ({ counts }) => counts.listed.toLocaleString('en'),
@@ -195,11 +218,14 @@ export const Sweep = ({ id }: { id: string }): JSX.Element => (
     {({ sweep }) => (
       <Page
         title={`Sweep of ${sweep.backend}`}
-        badge={sweep.outcome ?? sweep.state}
-        lead={sweep.outcome === 'clean' && ownOnlyText}
+        badge={sweep.status}
+        lead={sweep.status?.code === 'clean' && ownOnlyText}
         back={[link('backends', sweep.project, sweep.backend), sweep.backend]}
       >
-        {[sweep.error, ...sweep.why].map((text) => text && <Notice tone="warn">{sentence(text)}</Notice>)}
+        {sweep.error && <Notice tone="warn">{sentence(sweep.error)}</Notice>}
+        {sweep.why.length > 0 && <Notice tone="busy">When the sweep ended: {readable(sweep.why.join('; '))}.</Notice>}
+        <BlocksOf place={sweep} />
+        <Found sweep={sweep} />
         <Coverage sweep={sweep} />
         <Card title="Result">
           <Fields
@@ -210,12 +236,12 @@ export const Sweep = ({ id }: { id: string }): JSX.Element => (
               'Resources listed': sweep.counts.listed,
               'Machines seen':
                 sweep.guard !== 'none' && `${sweep.counts.seen} of ${sweep.counts.expected} expected in the complete listings`,
-              Plan: sweep.plan?.id && <a href={link('plans', sweep.plan.id)}>{shortPlanId(sweep.plan.id)}</a>,
+              Plan: sweep.savedPlanID && <a href={link('plans', sweep.savedPlanID)}>{shortPlanId(sweep.savedPlanID)}</a>,
             }}
           />
           <Table
             rows={Object.entries(sweep.verdicts)}
-            columns={{ Groups: ([, groups]) => groups, Verdict: ([code]) => verdictReasons[code as VerdictReason]?.text ?? sentence(code) }}
+            columns={{ Groups: ([, groups]) => groups, Verdict: ([code]) => verdictText(code) }}
             empty={<></>}
           />
         </Card>

@@ -3,7 +3,7 @@ import { subjectOf } from '../../../src/model/notify/subject.ts'
 import type { EventView } from '../../../src/model/wire/index.ts'
 import { online, useData, withQuery } from '../api.ts'
 import { Choice, ProjectChoice, Search } from '../filters.tsx'
-import { sentence, words } from '../format.ts'
+import { eventText, sentence, words } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
 import { Badge, Card, Empty, Fields, Json, Load, LoadPage, NotFound, Page, Table, Time, type Back, type Columns } from '../ui.tsx'
 
@@ -42,7 +42,7 @@ const columns: Columns<EventView> = {
     </a>
   ),
   Level: ({ level }) => <Badge text={level} />,
-  Event: ({ message }) => sentence(message),
+  Event: eventText,
   About: (event) => <Targets targets={subjectsOf(event)} />,
   By: ({ actor }) => actor,
 }
@@ -101,11 +101,14 @@ export const Events = (): JSX.Element => {
   )
 }
 
-export const Event = ({ seq }: { seq: number }): JSX.Element => (
+export const Event = ({ seq }: { seq: number }): JSX.Element =>
+  Number.isSafeInteger(seq) && seq > 0 ? <StoredEvent seq={seq} /> : <NotFound what="event" />
+
+const StoredEvent = ({ seq }: { seq: number }): JSX.Element => (
   <LoadPage back={back} from={useData<{ events: EventView[] }>(`/events?after=${seq - 1}&limit=1`)}>
     {({ events: [event] }) =>
       event?.seq === seq ? (
-        <Page title={sentence(words(event.code))} badge={event.level} back={back} lead={sentence(event.message)}>
+        <Page title={sentence(words(event.code))} badge={event.level} back={back} lead={eventText(event)}>
           <Card title="Details">
             <Fields
               of={{ When: new Date(event.at).toLocaleString(), By: event.actor, Project: event.project, About: <Targets {...event} /> }}

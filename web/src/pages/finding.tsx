@@ -8,7 +8,7 @@ import { at, useData } from '../api.ts'
 import { ReleaseHold } from '../applications/cards.tsx'
 import { Hourly } from '../cost.tsx'
 import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
-import { count, messageOf, quoted, removalState, sentence, words } from '../format.ts'
+import { count, messageOf, quoted, sentence, words } from '../format.ts'
 import { link, linkOfTarget, releaseKey } from '../route.ts'
 import { Badge, Card, Command, Fields, Json, LoadPage, Page, Table, Time, type Back } from '../ui.tsx'
 
@@ -92,7 +92,7 @@ export const Removal = ({ id }: { id: string }): JSX.Element => (
     {({ removal }) => (
       <Page
         title={`Removal of ${removal.name}`}
-        badge={removalState(removal)}
+        badge={removal.status}
         back={back}
         lead={removal.state !== 'gone' && sentence(removal.nextStep)}
         actions={removal.heldBy !== null && <Discard id={id} />}

@@ -81,6 +81,7 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
       {blocks.map(({ what }) => (
         <Notice tone="warn">The lease's expiry will not delete its machine. Blocked by: {readable(what)}</Notice>
       ))}
+      {endedAt && <Receipt subject={id} />}
       <div class="pair">
         <Card title="Details">
           <Fields
@@ -112,7 +113,6 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
       </div>
       <Why explained={explained} />
       <Timeline target={id} />
-      {endedAt && <Receipt subject={id} />}
     </Page>
   )
 }

@@ -1,10 +1,12 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { sumByCurrency, toMicros } from '../../../src/model/cost.ts'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
-import { Hourly, hourlySums, ownerText } from '../cost.tsx'
+import { Hourly, hourlySums, ownerText, sumsText } from '../cost.tsx'
 import { StopMany } from '../daily-actions.tsx'
 import { Choice, Mine, ProjectChoice, Search, useList } from '../filters.tsx'
 import { Deletion } from '../forecast.tsx'
+import { count } from '../format.ts'
 import { changedQuery, link, route } from '../route.ts'
 import { Empty, Load, Page, Status, Table, Time, type Columns } from '../ui.tsx'
 
@@ -68,8 +70,13 @@ export const Leases = (): JSX.Element => {
     // One more row shows whether there is another page.
     limit: pageSize + 1,
   })
-  const leases = loaded.data?.leases.slice(0, pageSize) ?? []
-  const last = loaded.data?.leases[pageSize] && leases.at(-1)
+  const page = loaded.data?.leases.slice(0, pageSize) ?? []
+  const last = loaded.data?.leases[pageSize] && page.at(-1)
+  // An expired lease keeps the state `active` while its deletion is blocked.
+  const leases = show === 'live' ? page.filter(({ status }) => status?.code === 'active' || status?.code === 'provisioning') : page
+  const amounts = leases.filter(isBilled).flatMap(hourlySums)
+  const cost = sumsText(sumByCurrency(amounts.map(({ currency, amount }) => ({ currency, micros: toMicros(amount) }))), 'hourly')
+  const lead = loaded.data && `${count(leases.length, 'lease')}${(before ?? last) ? ' on this page' : ''}${cost && `, ${cost} an hour`}`
   const [checked, setChecked] = useState<readonly string[]>([])
   // Only leases that are shown can be stopped.
   const selected = leases.filter((lease) => checked.includes(lease.id) && canStop(lease))
@@ -95,7 +102,7 @@ export const Leases = (): JSX.Element => {
       </Empty>
     )
   return (
-    <Page title="Leases" actions={selected.length > 0 && <StopMany leases={selected} onStopped={uncheck} />}>
+    <Page title="Leases" lead={lead} actions={selected.length > 0 && <StopMany leases={selected} onStopped={uncheck} />}>
       <section class="card">
         <header class="filters">
           <Search name="search" label="Search leases" hint="Search by name, id, owner or cloud id" />

@@ -106,7 +106,10 @@ const reviewColumns: Columns<ReviewGroupView> = {
       sentence(message)
     ) : (
       <>
-        The deletion of {count(subjects.length + moreSubjects, 'orphan')} needs approval. <a href={link('plans', planID)}>Open the plan</a>
+        {subjects.length === 0
+          ? 'Nothing is left to approve.'
+          : `The deletion of ${count(subjects.length + moreSubjects, 'orphan')} needs approval.`}{' '}
+        <a href={link('plans', planID)}>Open the plan</a>
       </>
     ),
   Cost: ({ perHour }) => (perHour.length > 0 ? `${sumsText(perHour, 'hourly')}/h` : <span class="muted">unknown</span>),

@@ -1,10 +1,10 @@
 import type { JSX } from 'preact'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import type { PlannedRemoval, PlanView } from '../../../src/model/wire/index.ts'
-import { PlanActions } from '../action.tsx'
+import { PlanActions, plannerText } from '../action.tsx'
 import { BlocksOf } from '../alerts.tsx'
 import { at, useData } from '../api.ts'
-import { sentence, shortPlanId, words } from '../format.ts'
+import { readable, sentence, shortPlanId, words } from '../format.ts'
 import { link } from '../route.ts'
 import { Card, Fields, LoadPage, Notice, Page, StatusCell, Table, Time, type Back } from '../ui.tsx'
 
@@ -33,18 +33,26 @@ const Reason = ({ removal: { why, rule, proof, provider } }: { removal: PlannedR
 )
 
 const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
-  const isOpen = ['waiting', 'approved', 'unfinished', 'failing'].includes(plan.status?.code ?? '')
+  const isOpen = ['waiting', 'scheduled', 'empty', 'approved', 'unfinished', 'failing'].includes(plan.status?.code ?? '')
+  const isBlocked = plan.removals.some(({ status }) => status?.code === 'frozen' || status?.code === 'held')
+  const canCancel = plan.state === 'waiting' || plan.state === 'approved' || (plan.state === 'begun' && isBlocked)
   const blocks = isOpen && <BlocksOf place={plan} />
   return (
     <Page
       title={`Plan ${shortPlanId(plan.id)}`}
       badge={plan.status}
       back={back}
-      lead={plan.why && sentence(plan.state === 'waiting' ? `needs approval: ${plan.why}` : plan.why)}
-      actions={plan.state === 'waiting' && <PlanActions plan={plan} blocks={blocks} />}
+      lead={plan.why && sentence(plan.why)}
+      actions={canCancel && <PlanActions plan={plan} blocks={blocks} />}
     >
       {blocks}
-      {plan.warning && <Notice tone="warn">{sentence(plan.warning)}</Notice>}
+      {plan.warning && (
+        <Notice tone="warn">
+          <span>This plan is outdated, and shows its resources as they were.</span>
+          {plan.successorID && <a href={link('plans', plan.successorID)}>Open the current plan</a>}
+        </Notice>
+      )}
+      {plan.lastCancelled && <Notice tone="warn">{sentence(plan.lastCancelled)}</Notice>}
       <Card title="What it deletes">
         <Table
           rows={plan.removals}
@@ -63,7 +71,12 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
                 }
               : {}),
             'Why it may be deleted': (removal) => <Reason removal={removal} />,
-            Deletion: StatusCell,
+            Deletion: (removal) => (
+              <>
+                <StatusCell {...removal} />
+                {removal.backstop && <small class="muted">{readable(removal.backstop)}</small>}
+              </>
+            ),
             'First seen': ({ firstSeenAt }) => <Time at={firstSeenAt} />,
           }}
         />
@@ -71,7 +84,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
       <Card title="Details">
         <Fields
           of={{
-            Backend: plan.backend,
+            Backend: plannerText(plan),
             Account: <code>{plan.scope}</code>,
             Created: <Time at={plan.madeAt} />,
             'Created by': plan.madeByName ?? plan.madeBy,

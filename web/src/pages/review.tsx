@@ -3,15 +3,15 @@ import type { JSX } from 'preact'
 import { findingCodes } from '../../../src/model/codes.ts'
 import type { FindingView, HoldView, PlanView } from '../../../src/model/wire/index.ts'
 import type { RemovalView } from '../../../src/model/wire/removals.ts'
-import { Freeze, LiftHold, pendingText } from '../action.tsx'
+import { Freeze, LiftHold, pendingText, plannerText } from '../action.tsx'
 import { BlocksOf } from '../alerts.tsx'
 import { useData, withQuery, type Query } from '../api.ts'
 import { Hourly, hourlySums } from '../cost.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
 import { Deletion } from '../forecast.tsx'
-import { messageOf, removalState, sentence, shortPlanId } from '../format.ts'
+import { messageOf, sentence, shortPlanId } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
-import { Badge, Card, Empty, Fields, Load, LoadPage, NotFound, Page, Table, Time, type Back } from '../ui.tsx'
+import { Badge, Card, Empty, Fields, Load, LoadPage, NotFound, Page, StatusCell, Table, Time, type Back } from '../ui.tsx'
 
 const Subject = ({ finding: { id, target } }: { finding: FindingView }): JSX.Element => (
   <>
@@ -90,6 +90,25 @@ const FindingsCard = ({ title, query }: { title: string; query: Query }): JSX.El
   )
 }
 
+/** A dismissed finding's resource may still run. */
+const Dismissed = (): JSX.Element | null => {
+  const { findings = [] } = useList<{ findings: FindingView[] }>('/findings', { state: 'dismissed', limit: useLimit() }).data ?? {}
+  if (findings.length === 0) return null
+  return (
+    <Card title="Dismissed, and still present" aside={<More rows={findings} />}>
+      <Table
+        rows={findings}
+        columns={{
+          Subject: (finding) => <Subject finding={finding} />,
+          Finding: ({ code }) => <Badge text={code} />,
+          Dismissed: ({ review }) => review && `by ${review.by}: ${review.reason}`,
+          Since: ({ resolvedAt }) => <Time at={resolvedAt} />,
+        }}
+      />
+    </Card>
+  )
+}
+
 const OrphansCard = (): JSX.Element => {
   const loaded = useList<{ findings: FindingView[] }>('/findings', { ...orphanQuery, limit: useLimit() })
   return (
@@ -113,7 +132,7 @@ export const Review = (): JSX.Element => {
 const Everything = (): JSX.Element => {
   const { project } = route.use().query
   const limit = useLimit()
-  const plans = useList<{ plans: PlanView[] }>('/plans', { state: 'waiting', limit })
+  const plans = useList<{ plans: PlanView[] }>('/plans', { open: 'true', limit })
   const removals = useList<{ removals: RemovalView[] }>('/removals', { limit })
   const holds = useData<{ holds: HoldView[] }>('/holds')
   return (
@@ -128,24 +147,26 @@ const Everything = (): JSX.Element => {
       }
     >
       <BlocksOf />
-      <Card title="Plans that wait for approval" aside={<More rows={plans.data?.plans} />}>
+      <Card title="Open plans" aside={<More rows={plans.data?.plans} />}>
         <Load from={plans}>
           {(data) => (
             <Table
               rows={data.plans}
               columns={{
                 Plan: ({ id }) => <a href={link('plans', id)}>{shortPlanId(id)}</a>,
-                Deletes: (plan) => sentence(`${pendingText(plan)} on ${plan.backend}`),
+                Deletes: (plan) => sentence(`${pendingText(plan)} on ${plannerText(plan)}`),
+                State: StatusCell,
                 Why: ({ why }) => why && sentence(why),
                 Since: ({ madeAt }) => <Time at={madeAt} />,
               }}
-              empty={<Empty>No plans need approval. A sweep asks for approval only when it would delete more than its limits allow.</Empty>}
+              empty={<Empty>No plan is open. A sweep asks for approval in approve mode, or when it would exceed its limits.</Empty>}
             />
           )}
         </Load>
       </Card>
       <FindingsCard title="Findings" query={{ state: 'open', code: otherCodes.join(',') }} />
       <OrphansCard />
+      <Dismissed />
       <Card title="Unfinished removals" aside={<More rows={removals.data?.removals} />}>
         <Load from={removals}>
           {(data) => (
@@ -153,7 +174,7 @@ const Everything = (): JSX.Element => {
               rows={data.removals}
               columns={{
                 Machine: ({ id, name }) => <a href={link('removals', id)}>{name}</a>,
-                State: (removal) => <Badge text={removalState(removal)} />,
+                State: StatusCell,
                 'Next step': ({ nextStep }) => sentence(nextStep),
                 Since: ({ openedAt }) => <Time at={openedAt} />,
               }}

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { call, secret, setSecret, useData, type ApiError } from '../api.ts'
+import { call, secret, sessionEnded, setSecret, useData, type ApiError } from '../api.ts'
 import { sentence } from '../format.ts'
 import { finishOidc, startOidc } from '../oidc.ts'
 import { replace, route } from '../route.ts'
@@ -25,6 +25,7 @@ export const signOut = async (): Promise<void> => {
 export const SignIn = (): JSX.Element => {
   const [error, setError] = useState<string | null>(null)
   const problem = signOutProblem.use()
+  const isRevoked = sessionEnded.use()
   const { code } = route.use().query
   const issuers = useData<{ issuers: { name: string; label: string }[] }>('/oidc/issuers').data?.issuers ?? []
   const fail = (failure: unknown): void => setError((failure as ApiError).message)
@@ -41,7 +42,9 @@ export const SignIn = (): JSX.Element => {
     if (route.get().parts[0] !== 'sign-in') sessionStorage.setItem(destinationKey, location.hash || '#/')
     if (!code) return
     replace('#/sign-in')
-    start(code)
+    // A link works once, so reopening it must not end the session that it began.
+    if (secret.get() === null) start(code)
+    else void call<{ secret: string }>('POST', '/session', { secret: code }).then(enter, () => replace('#/'))
   }, [code])
   const submit = (event: JSX.TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault()
@@ -56,6 +59,7 @@ export const SignIn = (): JSX.Element => {
             This browser has forgotten the session, but it was not revoked, and stays valid for up to 12 hours. {sentence(problem)}
           </Notice>
         )}
+        {isRevoked && <Notice tone="warn">Your session has expired or was revoked. Sign in again.</Notice>}
         {error && <Notice tone="bad">{sentence(error)}</Notice>}
         {issuers.map(({ name, label }) => (
           <button type="button" class="solid" onClick={() => void startOidc(name).catch(fail)}>

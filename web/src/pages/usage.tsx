@@ -88,8 +88,10 @@ export const Usage = (): JSX.Element => {
     months.map((ms, back) => [back === 0 ? '' : monthOf(ms), dateText(ms, { month: 'long', year: 'numeric' })]),
   )
   const [all] = sumBy(loaded.data?.usage.rows ?? [], () => '')
+  const apart = all && all.cost.length > 1 ? ' Currencies are not converted, so each is ranked apart.' : ''
   const lead =
-    all && `${sumsText(all.cost) || 'No price'} for ${hoursText(all.hours)} machine hours. Days are in UTC, and the figures are not a bill.`
+    all &&
+    `${sumsText(all.cost) || 'No price'} for ${hoursText(all.hours)} machine hours. Days are in UTC, and the figures are not a bill.${apart}`
   return (
     <Page
       title="Usage"
