@@ -96,8 +96,11 @@ export interface GroupKey {
 
 export const withSigns = async (context: EngineContext, explained: Explained, key: GroupKey, signal: AbortSignal): Promise<Explained> => {
   const { tree, heldBack, outlook, reason } = explained
-  const group = outlook && (await findGroup(context, key.ref, key.attemptId))
-  if (!group || !outlook) return explained
+  const found = outlook && (await findGroup(context, key.ref, key.attemptId))
+  if (!found || !outlook) return explained
+  // Once an unrecorded orphan's machine has ended, only its finding still names it.
+  const reported = found.standing === 'orphan' && !found.removal ? found.known?.find(({ kind }) => kind === found.provider.ownerKind) : null
+  const group = { ...found, machine: found.machine ?? reported ?? null }
   const { attempt, provider, lease } = group
   const removal = group.removal?.facts.removal
   const row = group.removal?.row
