@@ -20,13 +20,16 @@ import {
 /** The provider contract's responses that are neither `accepted` nor `gone`. */
 export type Refusal = { rate?: { throttled?: boolean } } & (
   | { kind: 'blocked'; by: string }
-  | { kind: 'retryLater' | 'changed'; why: string }
+  | { kind: 'retryLater'; why: string; afterSeconds: number | null }
+  | { kind: 'changed'; why: string }
   | { kind: 'notBefore'; why: string; afterSeconds: number }
   | { kind: 'denied'; permission: string }
   | { kind: 'unknown'; error: string }
 )
 
+/** With these pauses, enough for the 180 s for which Azure reserves the NIC of a refused machine. */
 const quickTries = 13
+const quickRetrySeconds = 15
 /** How long a member may still exist after its delete call was accepted, unless the provider reports it as deleting. */
 export const acceptedForMs = 300_000
 
@@ -55,12 +58,11 @@ export const afterRefusal = (facts: Facts, member: Member, refusal: Refusal): St
   // Only a new read can show whether a changed resource may still be deleted.
   if (refusal.kind === 'changed' && tries < quickTries) return { kind: 'wait', reason: 'quick-retry', why, afterMs: 0 }
   if (refusal.rate?.throttled === true) return isOutOfRetries(facts) ? fail(facts, why) : { kind: 'wait', reason: 'throttled' }
+  if (refusal.kind === 'retryLater' && tries < quickTries)
+    return { kind: 'wait', reason: 'quick-retry', why, afterMs: (refusal.afterSeconds ?? quickRetrySeconds) * 1000 }
   // A member may still appear to be in use by one that was deleted a moment ago.
-  const mayBeStale = progress.length > 0 && tries < quickTries && (refusal.kind === 'blocked' || refusal.kind === 'retryLater')
-  // A refused machine may reserve the resources that were made for it, as Azure does with a NIC for 180 s.
-  const wasRefused = facts.removal.cause === 'leftover' && facts.removal.attempt.machine === null
-  const mayBeReserved = wasRefused && tries < quickTries && refusal.kind === 'retryLater'
-  if (mayBeStale || mayBeReserved) return { kind: 'wait', reason: 'quick-retry', why, afterMs: 15_000 }
+  const mayBeStale = progress.length > 0 && tries < quickTries && refusal.kind === 'blocked'
+  if (mayBeStale) return { kind: 'wait', reason: 'quick-retry', why, afterMs: quickRetrySeconds * 1000 }
   // These retries would end after 15 minutes, and a protection may be lifted much later.
   if (refusal.kind === 'blocked' && facts.removal.kind === 'unleased') {
     const sign = { code: 'protection', member: { kind: member.kind, nativeId: member.nativeId }, detail: refusal.by } as const
