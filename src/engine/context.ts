@@ -1,4 +1,5 @@
 /** The dependencies that all parts of the engine share. Created once, at startup. */
+import type { AttemptRow } from '../store/attempts.ts'
 import type { InstallationRow } from '../store/installation.ts'
 import type { Store } from '../store/store.ts'
 import type { Gap } from '../model/lease/limit-gaps.ts'
@@ -38,6 +39,8 @@ export interface EngineContext {
   guardGraceMs?: (leaseId: string) => number
   /** Only in direct mode: gives cloud machines and pods the deadlines that their holds and freezes ask for. */
   moveFloors?: (held?: HeldLeases) => Promise<FloorProblem[]>
+  /** Only in direct mode: a delete call has shown that these credentials can write to the attempt's account. */
+  onDeleteAccepted?: (attempt: AttemptRow) => void
   /** Only in direct mode: the data folder ends with its CI job. */
   isCi?: boolean
   store: Store

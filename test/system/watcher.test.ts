@@ -1,5 +1,5 @@
 /** The real executable and its watcher, on the fakes of Hetzner and Azure. */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,8 +12,8 @@ import { detachedRecord } from '../../src/store/detached.ts'
 import { boxAt } from '../cli/boxes/box.ts'
 import { startAzure } from '../support/azure/server.ts'
 import { addBackend } from '../support/guest/cloud.ts'
-import { refusal } from '../support/hetzner/fake.ts'
-import { isCreate, startHetzner } from '../support/hetzner/server.ts'
+import { fakeProject, refusal } from '../support/hetzner/fake.ts'
+import { isCreate, startHetzner, token } from '../support/hetzner/server.ts'
 import { removeFolder } from '../support/remove-folder.ts'
 import { tier } from '../support/tiers.ts'
 import { patience, until } from '../support/until.ts'
@@ -22,7 +22,10 @@ import { executable } from '../support/coordinator.ts'
 import { imitateMac } from './mac.ts'
 
 const slow = { timeout: 180_000 * patience }
+const minuteMs = 60_000
 const hourMs = 3_600_000
+const newToken = 'rotated'.padEnd(64, '0')
+const withToken = (HCLOUD_TOKEN) => ({ env: { HCLOUD_TOKEN } })
 
 const open = async (provider = 'hetzner', system = 'linux') => {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-watcher-')))
@@ -64,12 +67,21 @@ const open = async (provider = 'hetzner', system = 'linux') => {
     wake()
     return (await until(() => lastPass() !== null && [lastPass()], 'a pass ends', 60_000))[0]
   }
+  /** The computer stays awake, and its watcher is punctual. */
+  const stayAwake = (ms) => {
+    pass(ms)
+    const watcher = watcherOf(root, provider)
+    using database = new DatabaseSync(join(root, 'direct/leasehold.db'), { timeout: 10_000 })
+    const now = Date.now() + database.prepare('select offset_ms from clock').get().offset_ms
+    watcher.writeRest({ until: watcher.readRest(now).until, passedAt: now - 1 })
+  }
   const ends = () => until(() => wake() === 'gone' && shells().length === 0, 'the watcher has nothing left', 120_000)
+  const owner = () => readFileSync(join(folder, 'owner'), 'utf8')
   const reboot = async () => {
     for (const pid of shells()) process.kill(pid, 'SIGKILL')
     await until(() => wakeWatcher(root, provider) === 'dead', 'the watcher is dead')
   }
-  return { root, cloud, box, cli, warmup, pass, claims, folder, shells, runsPass, ends, reboot }
+  return { root, cloud, box, cli, warmup, pass, stayAwake, owner, claims, folder, shells, runsPass, ends, reboot }
 }
 
 const commandLine = (pid) => {
@@ -81,35 +93,35 @@ const commandLine = (pid) => {
 }
 
 it('deletes a forgotten server with its parts, and leaves a kept one, a held one and one with results', slow, async () => {
-  const { cloud, cli, warmup, pass, claims, runsPass, ends, root } = await open()
+  const { cloud, cli, warmup, stayAwake, claims, runsPass, ends, root } = await open()
   const { err } = await cli('warmup --slug forgotten')
   expect(err).toMatch(/is deleted, with its files, when it expires at \S+Z.*plain ssh does not.*--keep/)
   const [kept, held, job] = [await warmup('--keep'), await warmup(), await warmup()]
   await cli(`hold add ${held.id} --reason wanted`)
   detachedRecord(claims.privateFiles(job.id).folder).write({ id: 'one', state: 'read' })
   expect([await runsPass(), cloud.fake.left()]).toEqual(['', [4, 4, 4]])
-  pass(48 * hourMs)
+  stayAwake(48 * hourMs)
   expect([await runsPass(), cloud.fake.left()]).toEqual(['', [3, 3, 3]])
-  pass(25 * hourMs)
+  stayAwake(25 * hourMs)
   await ends()
   expect(new Set(claims.ids())).toEqual(new Set([kept.id, held.id]))
   expect(execFileSync('sh', ['-c', `grep -rla "$0" "$1" || :`, cloud.env.HCLOUD_TOKEN, root], { encoding: 'utf8' })).toBe('')
 })
 
 it.runIf(tier === 'release')('deletes a forgotten server on an imitated Mac', slow, async () => {
-  const { cloud, warmup, pass, ends } = await open('hetzner', 'mac')
+  const { cloud, warmup, stayAwake, ends } = await open('hetzner', 'mac')
   await warmup()
   expect(cloud.fake.left()).toEqual([1, 1, 1])
-  pass(hourMs)
+  stayAwake(hourMs)
   await ends()
   expect(cloud.fake.left()).toEqual([0, 0, 0])
 })
 
 it.runIf(tier === 'release')('deletes a forgotten Azure VM with its parts', slow, async () => {
-  const { cloud, warmup, pass, ends } = await open('azure')
+  const { cloud, warmup, stayAwake, ends } = await open('azure')
   await warmup()
   expect(cloud.leftovers()).not.toEqual([])
-  pass(hourMs)
+  stayAwake(hourMs)
   await ends()
   expect(cloud.leftovers()).toEqual([])
 })
@@ -118,7 +130,7 @@ it.runIf(tier === 'release').each(['hetzner', 'azure'])(
   'deletes what a client left that was killed during its create on %s',
   slow,
   async (provider) => {
-    const { cloud, box, pass, ends } = await open(provider)
+    const { cloud, box, stayAwake, ends } = await open(provider)
     const { child, ended } = box.start([box.prefix[0], 'warmup'])
     const makesMachine = (call) =>
       provider === 'hetzner' ? isCreate(call) : call.method === 'PUT' && /virtualMachines/.test(call.path ?? call.url)
@@ -126,28 +138,29 @@ it.runIf(tier === 'release').each(['hetzner', 'azure'])(
     await ended
     const left = () => (provider === 'hetzner' ? cloud.fake.left().filter(Boolean) : cloud.leftovers())
     expect(left()).not.toEqual([])
-    pass(hourMs)
+    stayAwake(hourMs)
     await ends()
     expect(left()).toEqual([])
   },
 )
 
-it('is restarted by any command but a dry run, and then deletes nothing for ten minutes', slow, async () => {
-  const { cloud, cli, warmup, pass, reboot, shells, runsPass, ends, folder } = await open()
-  const { id } = await warmup('--idle 1m')
+it('is restarted by any command but a dry run, rests, and gets the token of the next write', slow, async () => {
+  const { cloud, cli, warmup, pass, stayAwake, reboot, shells, runsPass, ends } = await open()
+  const [{ id }, other] = [await warmup('--idle 1m'), await warmup('--ttl 2h --idle 2h')]
   await reboot()
   pass(hourMs)
   await cli('cleanup --dry-run')
   expect(shells()).toEqual([])
-  expect((await cli('list')).err).toContain(`To keep a machine, run "leasehold stop ${id} --retain"`)
-  expect([await runsPass(), cloud.fake.left()]).toEqual(['', [1, 1, 1]])
-  rmSync(join(folder, 'rests-until'))
+  expect((await cli('list', withToken(''))).err).toContain(`To keep a machine, run "leasehold stop ${id} --retain"`)
+  await cli(`heartbeat ${other.id}`)
+  expect([await runsPass(), cloud.fake.left()]).toEqual(['', [2, 2, 2]])
+  stayAwake(2 * hourMs)
   await ends()
   expect(cloud.fake.left()).toEqual([0, 0, 0])
 })
 
-it('records a revoked token, until a command that reaches the account replaces it', slow, async () => {
-  const { cloud, cli, warmup, pass, runsPass, ends } = await open()
+it('records a revoked token, until a command that reaches the account replaces it and starts its rest', slow, async () => {
+  const { cloud, cli, warmup, pass, stayAwake, runsPass, ends } = await open()
   const { id } = await warmup()
   let isRevoked = true
   cloud.inject(() => isRevoked && refusal(401, 'unauthorized'))
@@ -155,15 +168,62 @@ it('records a revoked token, until a command that reaches the account replaces i
   expect(await runsPass()).toContain(id)
   expect((await cli('list')).err).toMatch(/may still be billed, because the watcher of backend hetzner failed at \S+ lh_/)
   isRevoked = false
-  expect(await cli('doctor')).toMatchObject({ status: 1, out: expect.stringContaining('unattended cleanup') })
+  expect(await cli('doctor')).toMatchObject({
+    status: 1,
+    out: expect.stringContaining('unattended cleanup'),
+    err: expect.stringContaining(`"leasehold stop ${id} --retain"`),
+  })
+  expect([await runsPass(), cloud.fake.left()]).toEqual(['', [1, 1, 1]])
+  stayAwake(10 * minuteMs)
   await ends()
   expect(cloud.fake.left()).toEqual([0, 0, 0])
 })
 
+it.each([
+  ['a heartbeat', (id) => `heartbeat ${id}`],
+  ['a deletion', (_, other) => `stop ${other}`],
+])('gets a rotated token from %s', slow, async (_, write) => {
+  const { cloud, cli, warmup, stayAwake, ends } = await open()
+  const [{ id }, other] = [await warmup(), await warmup()]
+  cloud.tokens.set(newToken, cloud.fake).delete(token)
+  expect(await cli(write(id, other.id), withToken(newToken))).toMatchObject({ status: 0 })
+  stayAwake(hourMs)
+  await ends()
+  expect(cloud.fake.left()).toEqual([0, 0, 0])
+})
+
+it('is not replaced by a refused create, a look, a pass, the timer or a CI job', slow, async () => {
+  const { cloud, cli, warmup, owner, stayAwake } = await open()
+  const [{ id }] = [await warmup('--ttl 2h --idle 2h'), await warmup('--idle 5m'), await warmup('--idle 40m')]
+  const before = owner()
+  cloud.tokens.set(newToken, fakeProject())
+  expect((await cli('warmup', withToken(newToken))).status).not.toBe(0)
+  const allowWrites = cloud.inject(({ method }) => method !== 'GET' && refusal(401, 'token_readonly'))
+  for (const line of ['warmup', `heartbeat ${id}`]) expect((await cli(line)).status).not.toBe(0)
+  expect((await cli(`explain ${id}`)).status).toBe(0)
+  allowWrites()
+  expect((await cli(`heartbeat ${id}`, { env: { CI: 'true' } })).status).toBe(0)
+  stayAwake(10 * minuteMs)
+  await cli(`cleanup --watch hetzner,${bootedAt()}`)
+  expect(cloud.fake.left()).toEqual([2, 2, 2])
+  stayAwake(40 * minuteMs)
+  await cli('cleanup --overdue')
+  expect([cloud.fake.left(), owner()]).toEqual([[1, 1, 1], before])
+  await cli(`heartbeat ${id}`)
+  expect(owner()).not.toBe(before)
+})
+
+it('inherits no descriptor, so the lock of a script ends with the script', slow, async () => {
+  const { box, root, shells } = await open()
+  const lock = join(root, 'lock')
+  await box.start(['bash', '-c', 'exec 200> "$1"; flock 200; "$0" warmup', executable, lock]).ended
+  expect([shells().length > 0, spawnSync('flock', ['-n', lock, 'true']).status]).toEqual([true, 0])
+})
+
 it('deletes nothing after a jump of the clock, which the uptime does not confirm', slow, async () => {
-  const { cloud, cli, warmup, pass } = await open()
+  const { cloud, cli, warmup, stayAwake } = await open()
   await warmup()
-  pass(3 * hourMs)
+  stayAwake(3 * hourMs)
   await cli(`cleanup --watch hetzner,${bootedAt() - 3 * hourMs}`)
   expect(cloud.fake.left()).toEqual([1, 1, 1])
   await cli(`cleanup --watch hetzner,${bootedAt()}`)
@@ -184,7 +244,8 @@ it('exits with its last machine, and recreates no deleted data folder', slow, as
   await cli(`stop ${(await warmup()).id}`)
   await until(() => shells().length === 0, 'the watcher exits')
   await warmup()
-  const [pid] = shells().filter((one) => processStat(one).session === one)
+  const leaders = () => shells().filter((one) => processStat(one)?.session === one)
+  const [pid] = await until(() => leaders().length === 1 && leaders(), 'the replaced watcher has exited')
   for (const name of readdirSync(root)) rmSync(join(root, name), { recursive: true })
   writeFileSync(`/proc/${pid}/fd/0`, '\n')
   await until(() => shells().length === 0, 'the watcher exits')

@@ -119,7 +119,7 @@ export const takeDue = async (runtime: DirectRuntime, request: CreateInput, { gr
   )
   if (overdue.length === 0) return []
   const { backend } = await chooseBackend(context, actor, projectFor(actor, request.project), request)
-  if (runtime.watchers.isResting(backend.name)) return []
+  if ((await runtime.watchers.restsUntil(runtime, backend.name)) !== null) return []
   const now = await context.store.now()
   const taken: string[] = []
   const take = async (file: LockedClaim, { claim }: Expired): Promise<void> => {

@@ -119,7 +119,7 @@ interface WriteOptions {
 
 /** Every label write passes here, so each has the floor of the lease's claim. Call it under the claim's lock. */
 export const writeLabels = async (
-  { context, claims }: DirectRuntime,
+  { context, claims, watchers }: DirectRuntime,
   { lease, attempt, config }: LeaseRecord,
   to: MovingFacts,
   { nowMs, evenIfStopped }: WriteOptions,
@@ -136,9 +136,11 @@ export const writeLabels = async (
     evenIfStopped,
     evenIfLimited: !to.keep && floorAt > expiresAt(to),
   }
-  return callProvider(provider, `labelling ${identity.nativeId}`, { ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
+  const outcome = await callProvider(provider, `labelling ${identity.nativeId}`, { ifThrottled: 'fail', failed: unknownOutcome }, (call) =>
     relabel(identity, request, config, call),
   )
+  if (outcome.kind === 'moved') watchers.noteWritten(attempt)
+  return outcome
 }
 
 /**
@@ -168,6 +170,7 @@ export const updateLabels = async (runtime: DirectRuntime, record: LeaseRecord, 
       .where('id', '=', lease.id)
       .execute(),
   )
+  await runtime.watchers.handOver(runtime)
   return outcome.guardIsArmed === true
 }
 

@@ -98,6 +98,8 @@ const untilProvisioned = async (runtime: DirectRuntime, first: LeaseRecord, sign
       until: (latest) => stageOf(latest) !== stage,
       beforePause: (latest) => freeAddresses(runtime, latest),
     })
+    if (record.attempt.outcome === 'bound' && first.attempt.called_at === null) runtime.watchers.noteWritten(record.attempt)
+    await runtime.watchers.handOver(runtime)
   }
   return record
 }
@@ -125,7 +127,7 @@ const provision = async (
     const unreached = wasChecked ? null : await outOfReach(runtime, reserved)
     const isRejectedNext = unreached?.kind === 'other_account' && reserved.attempt.called_at === null
     if (unreached !== null && !isRejectedNext) throw new Error(unreached.why)
-    if (!keepsFiles(reserved.lease)) await runtime.watchers.start(runtime, reserved.lease.backend)
+    if (!keepsFiles(reserved.lease)) await runtime.watchers.start(runtime)
     const record = await untilProvisioned(runtime, reserved, signal)
     // A box that is still booting may be replaced, and the claim would then disagree with the database.
     if (record.lease.state === 'active') claim = file.write(claim, { ...claim, ...recordedOf(record) })

@@ -55,6 +55,8 @@ const outlookOf = async (
   const isAssumed = read.kind === 'unreadable' && !(backstop === undefined && blocks.some(({ kind }) => kind === 'account'))
   const due = await dueFactsOf(runtime, { ...record, claim })
   const use = await useOf(runtime, lease.id, lockWaitMs)
+  const cleanupAt = automaticAt(due)
+  const restEnd = (await runtime.watchers.restsUntil(runtime, lease.backend)) ?? 0
   const outlook = directOutlook({
     claim,
     removal: removalOf(record),
@@ -74,7 +76,7 @@ const outlookOf = async (
     liveRun: notesOf(claim).boxState === 'running' && use === 'command',
     isBlocked: Math.max(floorAt, endOfBlocks(blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze'))) > hardEnd(facts),
     wakes: canWake(lease, { hasName: lease.reuse_key !== null }),
-    autoCleanupAt: automaticAt(due),
+    autoCleanupAt: cleanupAt === null ? null : Math.max(cleanupAt, restEnd),
     graceMs,
   })
   const unread = isAssumed ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []

@@ -10,6 +10,7 @@ import { readySinceCreation } from '../../model/direct/touch.ts'
 import { waitsOf } from '../../model/direct/wait.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { labelTime } from '../../model/labels/index.ts'
+import type { AttemptRow } from '../../store/attempts.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { ClaimStore, LockedClaim } from '../../store/claims.ts'
 import type { LeaseRow } from '../../store/leases.ts'
@@ -33,13 +34,17 @@ import { graceMsOf } from '../../model/direct/table.ts'
 /** The watchers of the data folder's backends, which delete its expired cloud machines. */
 export interface Watchers {
   /** Called before a create's provider call, once its claim is written. Never throws. */
-  start(runtime: DirectRuntime, backend: string): Promise<void>
+  start(runtime: DirectRuntime): Promise<void>
   /** This caller's credentials have reached the backend's account. */
   noteReached(backend: string): void
+  /** This caller's credentials have written to the attempt's account. The watcher gets them from `handOver`, or at the caller's end. */
+  noteWritten(attempt: AttemptRow): void
+  /** Does not leave that to the caller's end, which a killed command never reaches. Never throws. */
+  handOver(runtime: DirectRuntime): Promise<void>
   /** It lives, and its last pass did not fail. */
   isWorking(backend: string): boolean
-  /** It was just restarted, and the user was promised time to keep its machines. */
-  isResting(backend: string): boolean
+  /** The end of its rest, in ms; null unless it rests. */
+  restsUntil(runtime: DirectRuntime, backend: string): Promise<number | null>
 }
 
 export interface RuntimeOptions {
@@ -113,7 +118,7 @@ export const openRuntime = async (
     watchers,
     actor: { name: user, role: 'admin', project: null, onlyLease: null },
     provision: provisionPipeline(context, upkeep, asDirect(guard, claims)),
-    remove: removePipeline({ ...context, direct: true }),
+    remove: removePipeline({ ...context, direct: true, onDeleteAccepted: (attempt) => watchers.noteWritten(attempt) }),
     refreshAccess: createAccessRefresh(context),
     async close() {
       // All commands seal under one name, so none waits for another that has exited. The chain's fence keeps them apart.

@@ -1,9 +1,8 @@
 /** Runs automatic cleanup in a process of its own, so that a slow Engine can neither delay the caller's exit nor change its result. */
-import { spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { counted } from '../../lib/counted.ts'
 import type { CleanupRow } from '../../model/direct/cleanup.ts'
-import type { Launch } from './unattended.ts'
+import { type Launch, startUnattended } from './unattended.ts'
 
 const exitDelayMs = 1800
 
@@ -28,9 +27,8 @@ export interface Cleaning {
 export const startCleaning = ({ leaseIDs, graceMs, launch }: Cleaning): (() => Promise<string>) => {
   const words = [launch.launcher, ...launch.words, '--due', leaseIDs.join()]
   const env = { ...launch.environment, LEASEHOLD_AUTO_CLEANUP: `${Math.max(1, Math.floor(graceMs / 1000))}s` }
-  const child = spawn('/bin/sh', words, { cwd: '/', env, detached: true, stdio: ['ignore', 'pipe', 'ignore'] })
+  const child = startUnattended(words, env, ['ignore', 'pipe', 'ignore'])
   const output = child.stdout as Socket
-  child.unref()
   output.unref()
   const line = Promise.withResolvers<string>()
   const fail = (): void => line.resolve('automatic cleanup failed; see "leasehold cleanup --dry-run"')

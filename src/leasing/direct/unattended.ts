@@ -1,4 +1,6 @@
 /** How a command starts a cleanup that outlives it. */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { closeSync, openSync, readdirSync } from 'node:fs'
 import { delimiter, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { packageFile } from '../../lib/package.ts'
@@ -52,3 +54,22 @@ export const launchOf = (io: Surroundings, data: string, configFlag: string | un
     LEASEHOLD_NODE: process.execPath,
   },
 })
+
+type Stream = number | 'pipe' | 'ignore'
+
+/**
+ * Starts a shell that outlives this process. Every further descriptor is replaced with /dev/null, because one that this process inherited,
+ * such as a script's lock, would otherwise stay open.
+ */
+export const startUnattended = (words: string[], env: Launch['environment'], standard: readonly Stream[]): ChildProcess => {
+  const nothing = openSync('/dev/null', 'r')
+  try {
+    const open = new Set(readdirSync('/dev/fd').map(Number))
+    const stdio = Array.from({ length: Math.max(...open) + 1 }, (_, fd): Stream => standard[fd] ?? (open.has(fd) ? nothing : 'ignore'))
+    const child = spawn('/bin/sh', words, { cwd: '/', env, detached: true, stdio })
+    child.unref()
+    return child
+  } finally {
+    closeSync(nothing)
+  }
+}

@@ -19,6 +19,8 @@ while read -r _ && read -r owner < "$folder/owner" && [ "$owner" = "$token" ]; d
     pause=60
     continue
   fi
+  # A successor has other credentials, so this failure is not its own.
+  read -r owner < "$folder/owner" && [ "$owner" = "$token" ] || exit
   [ -s "$folder/output" ] || echo 'the pass was killed' > "$folder/output"
   mv -f "$folder/output" "$folder/last-pass"
   # A credential plugin may open a browser at each try.

@@ -1,5 +1,5 @@
 /** The process of one backend's watcher, and the files in its folder. Its credentials are only in its environment. */
-import { execFileSync, spawn } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import {
   closeSync,
   constants,
@@ -17,7 +17,8 @@ import { join } from 'node:path'
 import { hex } from '../../lib/ids.ts'
 import { makeFolder } from '../../lib/make-folder.ts'
 import { shellScript } from '../../lib/shell-script.ts'
-import type { Launch } from './unattended.ts'
+import type { Rest } from '../../model/direct/rest.ts'
+import { type Launch, startUnattended } from './unattended.ts'
 
 const script = shellScript('./watcher.sh', import.meta.url)
 
@@ -26,9 +27,9 @@ export interface Watcher {
   isAlive(): boolean
   /** Replaces a living one, which then exits, and forgets its last pass. */
   start(launch: Launch): void
-  /** Until when, in ms, it deletes nothing after a restart. */
-  restsUntil(): number
-  rest(untilMs: number): void
+  /** Version 0.10 stored only the end of a rest. */
+  readRest(nowMs: number): Rest
+  writeRest(rest: Rest): void
   wakeAt(ms: number): void
   /** Makes it exit, and deletes its folder. */
   retire(): void
@@ -90,15 +91,19 @@ export const watcherOf = (data: string, backend: string): Watcher => {
       dismiss(() => write('owner', token))
       rmSync(passFile, { force: true })
       const pass = [launcher, ...words, '--watch', `${backend},${bootedAt()}`]
-      const options = { cwd: '/', env: environment, detached: true, stdio: [...ends, 'ignore' as const] }
-      const child = spawn('/bin/sh', ['-c', script, 'leasehold-watcher', folder, token, ...pass], options)
+      const child = startUnattended(['-c', script, 'leasehold-watcher', folder, token, ...pass], environment, [...ends, 'ignore'])
       // Then it is not alive, which every caller checks.
       child.on('error', () => {})
-      child.unref()
       for (const end of ends) closeSync(end)
     },
-    restsUntil: () => Number(read('rests-until')),
-    rest: (untilMs) => write('rests-until', untilMs),
+    readRest(nowMs) {
+      const until = Number(read('rests-until'))
+      return { until, passedAt: Number(read('passed-at') || Math.min(until, nowMs)) }
+    },
+    writeRest({ until, passedAt }) {
+      write('rests-until', until)
+      write('passed-at', passedAt)
+    },
     wakeAt: (ms) => write('due', Math.ceil(ms / 1000)),
     retire: () => dismiss(() => rmSync(folder, { recursive: true, force: true, maxRetries: 3 })),
   }

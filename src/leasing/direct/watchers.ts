@@ -1,25 +1,29 @@
-/** Keeps a watcher running for each backend of a data folder that has a machine which can still expire, and runs its passes. */
+/**
+ * Keeps a watcher running for each backend of a data folder that has a machine which can still expire. It has the credentials that last
+ * wrote to its account.
+ */
 import { existsSync } from 'node:fs'
 import { messageOf } from '../../client/errors.ts'
-import { cleanDue } from '../../engine/direct/cleanup.ts'
-import { moveFloors } from '../../engine/direct/floor.ts'
 import { pendingMachines } from '../../engine/direct/pending.ts'
-import { withName } from '../../engine/direct/reuse.ts'
 import { type DirectRuntime, timeOf, type Watchers } from '../../engine/direct/runtime.ts'
-import { unwrittenText } from '../../model/direct/floor.ts'
+import { hasLeftAccount } from '../../model/account.ts'
+import { afterRestart, endOfRest, goingBy, isLate, isRunning, startRest } from '../../model/direct/rest.ts'
 import { surelyReached } from '../../model/direct/time.ts'
-import { errorOfPass, passFailures, pauseAfter, type PendingMachine } from '../../model/direct/watcher.ts'
-import { restartText, restMs, soonPassMs, timerChecks, type Unattended, wakeTime } from '../../model/direct/watcher.ts'
+import { passFailures, type Pause, type PendingMachine } from '../../model/direct/watcher.ts'
+import { restText, timerChecks, type Unattended, wakeTime } from '../../model/direct/watcher.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
+import type { AttemptRow } from '../../store/attempts.ts'
+import { findBackend } from '../../store/backends.ts'
 import { readPass, recordPass, timerFolder, timerPassFile } from '../../store/passes.ts'
 import type { Caller } from '../caller.ts'
-import { proofMs } from '../release.ts'
 import { autoCleanupMs } from '../session.ts'
 import { isCi } from '../settings/load.ts'
+import { runPass, withWatchers } from './pass.ts'
+import type { OpenOptions } from './types.ts'
 import type { Launch } from './unattended.ts'
-import { bootedAt, watchedBackends, watcherOf } from './watcher.ts'
+import { watchedBackends, watcherOf } from './watcher.ts'
 
 export interface Watching extends Watchers {
   /** Why this caller starts no watcher; null if it does. */
@@ -33,16 +37,19 @@ export interface Watching extends Watchers {
   pass(runtime: DirectRuntime, backend: string, watcherBootedAt: number): Promise<void>
 }
 
-/** No reuse name has a space. */
-const lockName = 'the watchers'
-/** Some systems count uptime in whole seconds. */
-const uptimeErrorMs = 2000
+interface WatchingOptions {
+  launch: () => Launch
+  purpose: OpenOptions['purpose']
+}
 
-export const createWatching = (caller: Caller, settings: Settings, launch: () => Launch): Watching => {
+export const createWatching = (caller: Caller, settings: Settings, { launch, purpose }: WatchingOptions): Watching => {
   const data = settings.data.value
   const isOff = autoCleanupMs({ settings }) === null
   const reached = new Set<string>()
-  const pausesUntil = new Map<string, number>()
+  /** By backend: the write for which its watcher gets this caller's credentials, which happens once. */
+  const writes = new Map<string, AttemptRow | 'handed-over'>()
+  const toldOfRest = new Set<string>()
+  const pauses = new Map<string, Pause>()
   const lastPass = (backend: string): ReturnType<typeof readPass> => readPass(watcherOf(data, backend).passFile)
   const whyNone = (): string | null => {
     if (isOff) return 'autoCleanup is off'
@@ -52,37 +59,62 @@ export const createWatching = (caller: Caller, settings: Settings, launch: () =>
   }
   const timerPass = (): Unattended['timerPass'] => readPass(timerPassFile(data)) ?? (existsSync(timerFolder(data)) ? 'never' : 'missing')
 
-  /** @param isCreating this caller's credentials are the freshest, so they replace a living watcher's */
-  const startIfNeeded = (backend: string, machines: readonly PendingMachine[], isCreating: boolean): void => {
-    const watcher = watcherOf(data, backend)
-    if (watcher.isAlive()) {
-      if (isCreating || (reached.has(backend) && lastPass(backend)?.error)) watcher.start(launch())
-      return
-    }
-    const restEnd = Date.now() + restMs
-    const [first, ...others] = machines.filter(({ state, deleteAt }) => state === 'usable' && deleteAt <= restEnd)
-    watcher.start(launch())
-    if (first === undefined) return
-    watcher.rest(restEnd)
-    caller.warn(restartText([first, ...others], restEnd))
+  const isWorking = (backend: string): boolean => watcherOf(data, backend).isAlive() && !lastPass(backend)?.error
+
+  /** A write to an account that the backend has left says nothing about its present one. */
+  const takeWrite = async ({ context }: DirectRuntime, backend: string): Promise<boolean> => {
+    const write = writes.get(backend)
+    if (write === undefined || write === 'handed-over') return false
+    const row = await context.store.read((session) => findBackend(session, write.project, backend))
+    const isOwnAccount = row !== undefined && !hasLeftAccount(row, write.scope)
+    if (isOwnAccount) writes.set(backend, 'handed-over')
+    else writes.delete(backend)
+    return isOwnAccount
   }
 
-  const tendLocked = async (runtime: DirectRuntime, missing: 'start' | 'leave', creatingIn?: string): Promise<void> => {
+  /** Starts or replaces the watcher if it needs that, and starts its rest. */
+  const revive = async (runtime: DirectRuntime, backend: string, machines: readonly PendingMachine[], now: number): Promise<void> => {
+    const watcher = watcherOf(data, backend)
+    const hasWritten = await takeWrite(runtime, backend)
+    const mayStart = whyNone() === null
+    const rest = watcher.readRest(now)
+    if (isWorking(backend)) {
+      if (isLate(rest, machines, now)) watcher.writeRest(startRest(now))
+      if (mayStart && hasWritten) watcher.start(launch())
+    } else if (mayStart && (hasWritten || reached.has(backend) || !watcher.isAlive())) {
+      watcher.writeRest(afterRestart(rest, machines, now))
+      watcher.start(launch())
+    }
+  }
+
+  const reportRest = (backend: string, machines: readonly PendingMachine[], restEnd: number): void => {
+    const [first, ...others] = goingBy(machines, restEnd)
+    if (first === undefined || toldOfRest.has(backend) || !isWorking(backend)) return
+    toldOfRest.add(backend)
+    caller.warn(restText([first, ...others], restEnd))
+  }
+
+  const tendLocked = async (runtime: DirectRuntime, missing: 'start' | 'leave'): Promise<void> => {
     const watched = (await pendingMachines(runtime)).filter(({ isWatched }) => isWatched)
     const byBackend = Map.groupBy(watched, ({ backend }) => backend)
+    const { wall: now } = await timeOf(runtime)
     for (const backend of watchedBackends(data)) if (!byBackend.has(backend)) watcherOf(data, backend).retire()
     for (const [backend, machines] of byBackend) {
       const watcher = watcherOf(data, backend)
-      if (missing === 'start' && whyNone() === null) startIfNeeded(backend, machines, backend === creatingIn)
-      const notBefore = Math.max(watcher.restsUntil(), pausesUntil.get(backend) ?? 0)
-      if (watcher.isAlive()) watcher.wakeAt(wakeTime(machines, notBefore, Date.now()))
+      if (missing === 'start') await revive(runtime, backend, machines, now)
+      if (!watcher.isAlive()) continue
+      const rest = watcher.readRest(now)
+      // The passes of a rest measure the time for which the computer is awake.
+      watcher.wakeAt(isRunning(rest) ? 0 : wakeTime(machines, pauses.get(backend), Date.now()))
+      if (!isRunning(rest)) toldOfRest.delete(backend)
+      else if (missing === 'start') reportRest(backend, machines, endOfRest(rest, now))
     }
   }
 
-  const tend = async (runtime: DirectRuntime, missing: 'start' | 'leave', creatingIn?: string): Promise<void> => {
+  const tend = async (runtime: DirectRuntime, missing: 'start' | 'leave'): Promise<void> => {
     try {
       const hasWork = watchedBackends(data).length > 0 || runtime.claims.list().claims.some(({ labels }) => 'watched' in labels)
-      if (hasWork) await withName(runtime, lockName, AbortSignal.timeout(30_000), () => tendLocked(runtime, missing, creatingIn))
+      if (hasWork) await withWatchers(runtime, () => tendLocked(runtime, missing))
     } catch (error) {
       caller.warn(`could not start or update the watcher that deletes expired machines: ${messageOf(error)}`)
     }
@@ -91,10 +123,23 @@ export const createWatching = (caller: Caller, settings: Settings, launch: () =>
   return {
     whyNone,
     tend,
-    start: (runtime, backend) => tend(runtime, 'start', backend),
+    isWorking,
+    start: (runtime) => tend(runtime, 'start'),
     noteReached: (backend) => void reached.add(backend),
-    isWorking: (backend) => watcherOf(data, backend).isAlive() && !lastPass(backend)?.error,
-    isResting: (backend) => watcherOf(data, backend).restsUntil() > Date.now(),
+    noteWritten(attempt) {
+      if (!writes.has(attempt.backend) && watchedBackends(data).includes(attempt.backend)) writes.set(attempt.backend, attempt)
+    },
+    async handOver(runtime) {
+      if (purpose === 'work' && [...writes.values()].some((write) => write !== 'handed-over')) await tend(runtime, 'start')
+    },
+    async restsUntil(runtime, backend) {
+      const watcher = watcherOf(data, backend)
+      const { wall: now } = await timeOf(runtime)
+      const rest = watcher.readRest(now)
+      // Only a pass ends a rest, so that of a dead watcher ends by the clock.
+      if (!watcher.isAlive()) return rest.until > now ? rest.until : null
+      return isRunning(rest) ? endOfRest(rest, now) : null
+    },
     timerChecks: () => timerChecks(timerPass()),
     async failures(runtime) {
       const hasWatcher = ({ isWatched, backend }: PendingMachine): boolean => isWatched && watcherOf(data, backend).isAlive()
@@ -105,18 +150,8 @@ export const createWatching = (caller: Caller, settings: Settings, launch: () =>
     async pass(runtime, backend, watcherBootedAt) {
       const watcher = watcherOf(data, backend)
       if (isOff) return watcher.retire()
-      const unwritten = (await moveFloors(runtime, 'skip', undefined, backend)).find(({ kind }) => kind === 'unwritten')
-      // Time counts only if the uptime confirms it.
-      const jumpMs = Math.max(0, bootedAt() - watcherBootedAt - uptimeErrorMs)
-      const reachedAt = surelyReached(await timeOf(runtime)) - jumpMs
-      const own = (await pendingMachines(runtime)).filter((one) => one.isWatched && one.backend === backend && one.state !== 'blocked')
-      const due = watcher.restsUntil() > Date.now() ? [] : own.filter(({ passAt }) => passAt <= reachedAt)
-      const leaseIDs = due.map(({ leaseID }) => leaseID)
-      const rows = due.length === 0 ? [] : await cleanDue(runtime, leaseIDs, 0, { mode: 'delete', waitMs: proofMs })
-      const pauseMs = Math.max(pauseAfter(rows), jumpMs > 0 ? soonPassMs : 0)
-      pausesUntil.set(backend, Date.now() + pauseMs)
-      const error = errorOfPass(rows, unwritten ? [unwrittenText(unwritten)] : [])
-      const isUnreachable = rows.length > 0 ? rows.every(({ reason }) => reason === 'unreadable' || reason === 'other_account') : unwritten
+      const { pause, error, isUnreachable } = await runPass(runtime, { watcher, backend, watcherBootedAt })
+      pauses.set(backend, pause)
       if (isUnreachable) throw new LeaseholdError('backend_unavailable', error ?? '')
       recordPass(watcher.passFile, error)
     },

@@ -29,15 +29,21 @@ export interface Pass {
 /** A killed client cannot tell the watcher that a time has moved. Such a pass calls no provider. */
 export const idlePassMs = 900_000
 export const soonPassMs = 60_000
-/** How long a restarted watcher deletes nothing. */
-export const restMs = 600_000
 /** A timer runs every 15 minutes. */
 const missedTimerMs = 3_600_000
 
-/** @param notBefore the end of its rest, or of the pause after a pass */
-export const wakeTime = (machines: readonly PendingMachine[], notBefore: number, nowMs: number): number => {
-  const times = machines.map(({ state, passAt }) => (state === 'usable' ? passAt : Math.max(passAt, nowMs + soonPassMs)))
-  return Math.max(notBefore, Math.min(nowMs + idlePassMs, ...times))
+/** Delays the machines that were due when a pass began, and that it left. */
+export interface Pause {
+  passAt: number
+  until: number
+}
+
+export const wakeTime = (machines: readonly PendingMachine[], pause: Pause | undefined, nowMs: number): number => {
+  const times = machines.map(({ state, passAt }) => {
+    const at = state === 'usable' ? passAt : Math.max(passAt, nowMs + soonPassMs)
+    return pause && passAt <= pause.passAt ? Math.max(at, pause.until) : at
+  })
+  return Math.min(nowMs + idlePassMs, ...times)
 }
 
 /** The pause after a pass. What it could not delete would otherwise be read again at once. */
@@ -61,9 +67,9 @@ const named = (machines: readonly PendingMachine[]): string =>
     5,
   )
 
-export const restartText = (going: readonly [PendingMachine, ...PendingMachine[]], at: number): string => {
+export const restText = (going: readonly [PendingMachine, ...PendingMachine[]], at: number): string => {
   const retain = `${stopCommand([going.length === 1 ? going[0] : { ...going[0], leaseID: 'ID' }])} --retain`
-  return `restarted the watcher of backend ${going[0].backend}. After ${iso(at)} it deletes ${named(going)}, with all files. To keep a machine, run "${retain}"`
+  return `the watcher of backend ${going[0].backend} was restarted or is late, and rests. After ${iso(at)} it deletes ${named(going)}, with all files. To keep a machine, run "${retain}"`
 }
 
 export interface Unattended {
