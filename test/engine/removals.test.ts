@@ -174,13 +174,30 @@ eachStore('the removal of a box', (_open, database) => {
     expect(provider.count('remove')).toBe(1)
   })
 
+  it.each([
+    [3, 3000],
+    [null, 15_000],
+  ])('retries a busy box whose provider names %s seconds after %i ms, 13 times, and then fails', async (afterSeconds, pauseMs) => {
+    const { engine, provider, store } = await started()
+    const lease = await leaseOn(engine)
+    provider.onRemove = () => ({ kind: 'retryLater', why: 'locked', afterSeconds })
+    await releaseLease(engine.context, ann, lease.id, {})
+    for (let tries = 1; tries <= 13; tries++) {
+      const { cleanup } = await leaseWhen(engine, lease.id, () => provider.count('remove') === tries)
+      const now = await store.now()
+      expect([cleanup.state, Date.parse(cleanup.retryAt) - now]).toEqual(['removing', pauseMs])
+      await at(engine, now + pauseMs)
+    }
+    const failed = await leaseWhen(engine, lease.id, (view) => view.cleanup.attempts === 1)
+    expect(failed.cleanup).toMatchObject({ state: 'failed', error: 'the provider asked to retry later: locked' })
+  })
+
   it('reports its failure without secrets, is stuck from the third failure, and finishes when it can', async () => {
     const { engine, provider, store } = await started()
     const lease = await leaseOn(engine)
     const answers: [RemoveOutcome | Error, string][] = [
       [{ kind: 'denied', permission: 'ec2:TerminateInstances' }, 'permission denied: ec2:TerminateInstances'],
       [{ kind: 'blocked', by: 'termination protection' }, 'blocked by termination protection'],
-      [{ kind: 'retryLater', why: 'too many requests', afterSeconds: 3 }, 'the provider asked to retry later: too many requests'],
       [{ kind: 'unknown', error: 'HTTP 500 for token=canary\0' }, 'HTTP 500 for token=***'],
       [new Error('socket closed, password=canary'), 'socket closed, password=***'],
     ]

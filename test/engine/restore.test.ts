@@ -76,7 +76,7 @@ eachStore('a copied or restored database', (_open, database) => {
     const before = await startOn(first, provider)
     const lease = await leaseOn(before, { ttlSeconds: 3_600, idleTimeoutSeconds: 600 })
     const leaving = await leaseOn(before, long)
-    provider.onRemove = () => ({ kind: 'retryLater', why: 'not now', afterSeconds: null })
+    provider.onRemove = () => ({ kind: 'unknown', error: 'not now' })
     await releaseLease(before.context, ann, leaving.id, {})
     await leaseWhen(before, leaving.id, (view) => view.cleanup.state === 'failed')
     await halt(before)
