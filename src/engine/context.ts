@@ -39,7 +39,7 @@ export interface EngineContext {
   guardGraceMs?: (leaseId: string) => number
   /** Only in direct mode: gives cloud machines and pods the deadlines that their holds and freezes ask for. */
   moveFloors?: (held?: HeldLeases) => Promise<FloorProblem[]>
-  /** Only in direct mode: a delete call has shown that these credentials can write to the attempt's account. */
+  /** Only in direct mode: the deletion of a machine has shown that these credentials can write to the attempt's account. */
   onDeleteAccepted?: (attempt: AttemptRow) => void
   /** Only in direct mode: the data folder ends with its CI job. */
   isCi?: boolean

@@ -86,8 +86,8 @@ it('also follows a sleep through the end of the day for results', async () => {
 
 it('is saved for the pass that can read the machine, so a failing watcher keeps its back-off', async () => {
   const world = await forgotten()
-  world.fault('read', 'error-before')
-  for (const count of [30.5, 15, 15]) expect((await world.passAfter(count)).status).not.toBe(0)
+  world.fault('get', 'error-before')
+  for (const count of [30.5, 15, 15]) expect(await world.passAfter(count)).toMatchObject({ status: 1 })
   world.cloud.clearFaults()
   await world.passAfter(15)
   expect(world.exists()).toBe(true)

@@ -85,7 +85,8 @@ export const createDeleter = (
       await store.write((tx) => recordOutcomes(tx, [outcome]))
       return afterRefusal(await refresh(pass), member, answer)
     }
-    if (answer.kind === 'accepted' && answer.request !== 'none') pass.context.onDeleteAccepted?.(pass.attempt)
+    const hasDeletedMachine = answer.kind === 'accepted' && answer.request !== 'none' && member.kind === pass.provider?.ownerKind
+    if (hasDeletedMachine) pass.context.onDeleteAccepted?.(pass.attempt)
     const verify = async (): Promise<FinishStep | null> => {
       const after = await readMember(pass, member)
       if (after.kind === 'absent') await recordMachineState(pass, member, after, step.isAlone)
