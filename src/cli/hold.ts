@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { claimedLease, getLease } from '../box/lease/get.ts'
 import { ApiError } from '../client/errors.ts'
+import { adoptAdvice } from '../model/direct/claim.ts'
 import { wakeAdvice } from '../model/direct/wake.ts'
 import { holdAmong } from '../model/removal/blocks.ts'
 import { resourceKey } from '../model/removal/identity.ts'
@@ -182,8 +183,14 @@ const addHold = async (holder: Holder, target: string, flags: Flags): Promise<Ho
     (await client.call<{ hold: HoldView }>('POST', '/v1/holds', { body: { ...body, targetID } })).body.hold
   const hold = await add(target).catch(async (error: unknown) => {
     if (targetType !== 'lease') throw error
-    const elsewhere = error instanceof ApiError && error.status === 404 && otherModeText(holder, target)
+    const isUnknown = error instanceof ApiError && error.status === 404
+    const elsewhere = isUnknown && otherModeText(holder, target)
     if (elsewhere) throw new CliError(elsewhere, exitCodes.notFound)
+    if (isUnknown && holder.direct)
+      throw new CliError(
+        `${messageOf(error)}. If another data folder created it, ${adoptAdvice('ID --provider PROVIDER')}`,
+        exitCodes.notFound,
+      )
     return add((await claimedLease(error, client, target, holder.claims)).id)
   })
   const elsewhere = hold.targetType === 'resource' && otherModeText(holder, hold.targetID)

@@ -14,7 +14,7 @@ import { recordRun } from '../../engine/leases/runs.ts'
 import { accessIfStopped } from '../../engine/leases/stopped.ts'
 import { secret } from '../../lib/ids.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'
-import { defaultLimit, type ErrorAnswer, type LeaseView } from '../../model/wire/index.ts'
+import { defaultLimit, type ErrorAnswer, type HoldView, type LeaseView } from '../../model/wire/index.ts'
 import type { RunReport } from '../../model/wire/runs.ts'
 import { invalidInput } from '../../box/errors.ts'
 import { ApiError } from '../../client/errors.ts'
@@ -108,7 +108,11 @@ export const directClient = (
       return { status: 200, body: { ...(warning === null ? {} : { warnings: [warning] }), ...(await ofLease(id, action, options)) } }
     }
     if (method !== 'GET' && !switches.test(path)) throw invalidInput('this command needs a coordinator: start one with "leasehold serve"')
-    return (await (routes ??= openRoutes(runtime)))(method, path, options)
+    routes ??= openRoutes(runtime)
+    const answered = await (await routes)(method, path, options)
+    if (method !== 'POST' || path !== '/v1/holds') return answered
+    const { withForeignBoxes } = await import('../../engine/direct/foreign-hold.ts')
+    return { ...answered, body: { hold: await withForeignBoxes(runtime, (answered.body as { hold: HoldView }).hold) } }
   }
 
   const call = <T>(method: Method, path: string, options: CallOptions = {}) => answer(route(method, path, options)) as Promise<Answer<T>>
