@@ -64,3 +64,10 @@ it.each([
   const lastRun = status === 200 ? { outcome: 'clean' } : null
   expect((await call('GET', '/v1/admin/azure-orphan-sweep')).body).toMatchObject({ config, lastRun })
 })
+
+it('reports a network failure of az as an outage, and not as bad credentials', async () => {
+  const az = `echo "ERROR: HTTPSConnectionPool(host='sign-in.example.test', port=443): Max retries exceeded" >&2; exit 1`
+  const { out, err } = await (await open()).add({ ...noPrincipal, IDENTITY_ENDPOINT: '' }, az)
+  expect(out + err).toContain('the sign-in service of Azure is unavailable')
+  expect(out + err).not.toContain('no usable')
+})

@@ -72,6 +72,13 @@ const requireNoMachine = async (
   if (machine) throw refusal(leaseID, `its ${provider.ownerKind} ${machine.resource.nativeId} exists, but is not listed as a direct box`)
 }
 
+/** An unlisted region could have a second box with the lease's id. */
+const gapAdvice = ({ backend, provider, config }: Listing, listings: readonly Listing[]): string => {
+  if (listings.some((one) => one.provider.name !== provider.name)) return 'Use --provider to check only one provider'
+  if ((provider.locationsOf?.(config) ?? []).length < 2) return 'Fix that, and retry'
+  return `Fix that, or remove the region with "leasehold backend update ${backend} --direct --set regions=REGIONS"`
+}
+
 const fromProvider = async (
   runtime: DirectRuntime,
   leaseID: string,
@@ -79,8 +86,8 @@ const fromProvider = async (
   listed?: readonly Listing[],
 ): Promise<Found> => {
   const listings = listed ?? (await listDirect(runtime, only))
-  const [gap] = listings.flatMap((listing) => listing.gap ?? [])
-  if (gap !== undefined) throw refusal(leaseID, `${gap}. Use --provider to check only one provider`)
+  const incomplete = listings.find(({ gap }) => gap !== null)
+  if (incomplete) throw refusal(leaseID, `${incomplete.gap}. ${gapAdvice(incomplete, listings)}`)
   const [first, ...others] = listings.flatMap((listing) =>
     listing.boxes.filter(({ head }) => head.labels?.['lease'] === leaseID).map((box) => ({ listing, box, resource: box.head.resource })),
   )

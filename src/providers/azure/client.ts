@@ -79,7 +79,8 @@ export const connect = (config: AzureConfig, source: TokenSource): Connection =>
     const once = async <T>(method: Method, url: URL, body: object | undefined, headers: object): Promise<Answer<T>> => {
       const action = `${typeOf(url.pathname)}/${method === 'get' ? 'read' : method === 'delete' ? 'delete' : 'write'}`
       client ??= (await loadClient()).getClient(config.endpoint, { ...options, ...connectionOptions(outboundAgent(url.protocol)) })
-      const authorization = `Bearer ${await tokens.get(signal)}`
+      const token = await tokens.get(signal)
+      const authorization = `Bearer ${token}`
       await charge?.(method === 'put' ? 'create' : method === 'delete' ? 'delete' : 'read', location)
       let response
       try {
@@ -93,7 +94,8 @@ export const connect = (config: AzureConfig, source: TokenSource): Connection =>
       if (status < 300)
         return { status, body: response.body as T, operation: response.headers['azure-asyncoperation'] ?? response.headers['location'] }
       if (status === 401) tokens.forget()
-      const challenge = status === 401 ? challengeError(response.headers['www-authenticate'], config.endpoint, action) : null
+      const challenge =
+        status === 401 ? challengeError(response.headers['www-authenticate'], { endpoint: config.endpoint, action, token }) : null
       if (challenge) throw challenge
       const error = (response.body as { error?: ArmError } | undefined)?.error
       // Without an Azure error code the answer may be a proxy's error page, which proves nothing whatever its status.

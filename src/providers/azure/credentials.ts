@@ -61,6 +61,9 @@ const observing = (report: (outcome: unknown) => void): Pick<ClientOptions, 'add
   ],
 })
 
+/** `az` has one exit status for every failure, so only the text of its HTTP library shows that it got no answer. */
+const azOffline = /HTTPSConnectionPool|ConnectionError|Connection aborted|ProxyError|ensure you have network connection/
+
 export const sdkToken: TokenSource = async (config, abortSignal) => {
   const sdk = await loadIdentity()
   const source = sourceOf(config)
@@ -89,7 +92,8 @@ export const sdkToken: TokenSource = async (config, abortSignal) => {
     return await credential().getToken(`${config.endpoint}/.default`, { abortSignal })
   } catch (error) {
     const cause = errorText(error).split('\n')[0]?.trim().replace(/\.$/, '')
-    if (isOutage(lastOutcome)) throw signInOutage('Azure', `${source}: ${cause}`)
+    const isOffline = source === 'cli' && azOffline.test(errorText(error))
+    if (isOffline || isOutage(lastOutcome)) throw signInOutage('Azure', `${source}: ${cause}`)
     throw new CloudError('credentials', 'NoCredentials', `no usable Azure credentials were found (${source}: ${cause}). ${signInAdvice}`)
   }
 }

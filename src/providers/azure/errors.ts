@@ -58,15 +58,27 @@ const advice: Record<string, string> = {
   MissingSubscriptionRegistration: 'Run "az provider register" for Microsoft.Compute and Microsoft.Network',
 }
 
+/** The tenant that issued an access token; a placeholder if the token does not show it. */
+const tenantOf = (token: string): string => {
+  const claims = Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()
+  return /"tid"\s*:\s*"([\da-f-]{36})"/i.exec(claims)?.[1] ?? 'TENANT_ID'
+}
+
+interface Challenged {
+  endpoint: string
+  action: string
+  token: string
+}
+
 /** Azure answers a write without multi-factor authentication with a claims challenge, which a plain "az login" often does not meet. */
-export const challengeError = (wwwAuthenticate: string | undefined, endpoint: string, action: string): CloudError | null => {
+export const challengeError = (wwwAuthenticate: string | undefined, { endpoint, action, token }: Challenged): CloudError | null => {
   const claims = /\bclaims="([\w+/=-]+)"/.exec(wwwAuthenticate ?? '')?.[1]
   if (claims === undefined) return null
-  const login = `az login --scope ${shellWord(`${endpoint}/.default`)} --claims-challenge ${shellWord(claims)}`
+  const login = `az login --tenant ${tenantOf(token)} --scope ${shellWord(`${endpoint}/.default`)} --claims-challenge ${shellWord(claims)}`
   return new CloudError(
     'credentials',
     'ClaimsChallenge',
-    `${action} needs a stronger sign-in, such as multi-factor authentication. Run "${login}"`,
+    `${action} needs a stronger sign-in, such as multi-factor authentication. Run "az logout", and then "${login}"`,
     action,
   )
 }

@@ -97,6 +97,7 @@ it.each([
   const body = { error: { code: 'RequestDisallowedByAzure', message: 'Resource was disallowed by Azure.' } }
   azure.inject(({ method }) => method === 'PUT' && { status: 401, headers: { 'www-authenticate': challenge }, body })
   const { message } = await azure.provider.create(azure.request(), context())
-  const [, printed] = /az login --scope \S+\/\.default --claims-challenge '?([^'"]+)/.exec(errorText(message)) ?? []
+  const [, printed] =
+    /"az logout", and then "az login --tenant \S+ --scope \S+\/\.default --claims-challenge '?([^'"]+)/.exec(errorText(message)) ?? []
   expect(printed).toBe(isPrinted ? claims : undefined)
 })
