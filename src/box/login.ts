@@ -10,6 +10,7 @@ import type { LoginProblem } from '../lib/remote/transport.ts'
 import type { AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import type { BoxContext } from './context.ts'
 import { BoxError } from './errors.ts'
+import { describeEnd } from './lease/explain-end.ts'
 import { askProvider, isGone, leasePath } from './lease/get.ts'
 import { createLink, type Link } from './link.ts'
 import { containerStartOf, waitForSetup } from './setup.ts'
@@ -53,7 +54,9 @@ export const logIn = async (context: BoxContext, lease: LeaseView, options: Conn
   const checkBox = async () => {
     const { lease: latest, answered } = await askProvider(client, lease)
     if (!isGone(latest)) return { warning: latest.accessWarning, answered }
-    const why = latest.failureError ?? `the lease is ${latest.state}`
+    // An expired lease stays active until its deletion has begun.
+    const end = latest.state === 'active' ? await describeEnd(client, latest, 'ended', Date.now()) : null
+    const why = latest.failureError ?? end ?? `the lease is ${latest.state}`
     throw new BoxError('box_dead', cannotEnterText(lease, why), { why })
   }
 

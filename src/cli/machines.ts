@@ -6,10 +6,11 @@ import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
 import { machineKinds } from '../model/cost.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
-import { directLimitText, type DirectMachineView } from '../model/direct/machines.ts'
-import type { BackendView, Costs, MachineKind, MachineSort, MachineView, UnverifiedView } from '../model/wire/index.ts'
+import { directLimitText } from '../model/direct/machines.ts'
+import type { BackendView, Costs, MachineKind, MachineSort, LeaseView, MachineView, UnverifiedView } from '../model/wire/index.ts'
 import { rehearsalChecks } from './backend-test/rehearsal/unfinished.ts'
 import { keepClaims } from './leasing/claim-keeper.ts'
+import { expiredLeases } from './leasing/expired.ts'
 import { hourlyCell, runningText } from './output/cost-text.ts'
 import type { Column } from './output/table.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -64,14 +65,11 @@ const readMachines = async (cli: Cli, client: Client, { kind, owner, project, se
   }
 }
 
-/** A direct lease stays active in the records after its expiry. */
-type Row = MachineView & { expired?: true }
-
-const markExpired = (machines: readonly MachineView[], recorded: readonly DirectMachineView[]): Row[] => {
-  const expired = new Set(recorded.filter(({ state }) => state === 'expired').map(({ leaseID }) => leaseID))
-  if (expired.size === 0) return [...machines]
-  return machines.map((machine) => (expired.has(machine.subject.id) ? { ...machine, expired: true } : machine))
-}
+const markExpired = (machines: readonly MachineView[], expired: readonly LeaseView[]): MachineView[] =>
+  machines.map((machine) => {
+    const status = expired.find(({ id }) => id === machine.subject.id)?.status
+    return status ? { ...machine, status } : machine
+  })
 
 /** A mistyped name must not look like a backend without machines. */
 const checkBackend = async (client: Client, name: string, project: string | undefined): Promise<void> => {
@@ -98,10 +96,10 @@ const leftOut = (cli: Cli, session: Session, { unverified = [], untracked }: Pag
   ]
 }
 
-const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<Row>[] => [
+const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<MachineView>[] => [
   { title: 'NAME', cell: (one) => one.name },
   ...(machines.some(({ name, title }) => title !== name) ? [{ title: 'CREATED AS', cell: (one: MachineView) => one.title }] : []),
-  { title: 'KIND', cell: (one) => (one.expired ? 'expired' : (one.status?.text ?? machineKinds[one.kind])) },
+  { title: 'KIND', cell: (one) => one.status?.text ?? machineKinds[one.kind] },
   { title: 'OWNER', cell: (one) => one.ownerName ?? one.owner },
   ...(machines.some(({ project }) => project !== 'default') ? [{ title: 'PROJECT', cell: (one: MachineView) => one.project }] : []),
   { title: 'BACKEND', cell: (one) => one.backend },
@@ -130,10 +128,11 @@ export const define = (command: Command, cli: Cli): void => {
     const options = flags as unknown as Options
     const session = await cli.session(flags)
     const { client } = session
-    const recorded = (await session.direct?.machines()) ?? []
+    // This saves the prices.
+    await session.direct?.machines()
     const page = await readMachines(cli, client, options)
     const listed = page.machines.filter(({ backend }) => backend === (options.backend ?? backend))
-    const machines = markExpired(await withOwnForecasts(session, listed, (text) => cli.warn(text)), recorded)
+    const machines = markExpired(await withOwnForecasts(session, listed, (text) => cli.warn(text)), await expiredLeases(session))
     if (options.backend !== undefined && machines.length === 0) await checkBackend(client, options.backend, options.project)
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
     const missing = flags.json || options.kind || options.owner || options.search ? [] : leftOut(cli, session, page, options)

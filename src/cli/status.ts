@@ -12,6 +12,7 @@ import { holderOf } from './leasing/box-context.ts'
 import { keepClaims, settleAll } from './leasing/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
+import { expiredLeases } from './leasing/expired.ts'
 import { identifierOf, showLease } from './leasing/lease-actions.ts'
 import { cannotBeEntered, describeLease, hasEnded } from './output/lease-text.ts'
 import { checkAccess, pollLease, removalIsFinal } from '../box/lease/get.ts'
@@ -41,6 +42,13 @@ export const define = (command: Command, cli: Cli): void => {
   })
 }
 
+const withExpired = (status: StatusView, count: number): StatusView => {
+  if (count === 0) return status
+  const { active = 0, expired = 0, ...others } = status.counts.leases
+  const leases = { ...(active > count && { active: active - count }), expired: expired + count, ...others }
+  return { ...status, counts: { ...status.counts, leases } }
+}
+
 /** In direct mode, the answer also has the local records' cloud machines, and its review queue includes them. */
 const ofInstallation = async (cli: Cli, flags: Flags): Promise<void> => {
   const session = await cli.session(flags)
@@ -53,7 +61,8 @@ const ofInstallation = async (cli: Cli, flags: Flags): Promise<void> => {
     status.review = withDirectItems(status.review, machines, { now: Date.parse(status.now), directFlag })
   }
   const direct = session.direct && { direct: { machines, notCounted: [...overview.notCounted, ...unfinished] } }
-  cli.show(flags, { ...status, ...direct }, () => describeCoordinator(cli, status, overview, machines))
+  const shown = withExpired(status, flags.json ? 0 : (await expiredLeases(session)).length)
+  cli.show(flags, { ...status, ...direct }, () => describeCoordinator(cli, shown, overview, machines))
   for (const text of unfinished) cli.warn(text)
 }
 

@@ -23,11 +23,14 @@ const expectedStatuses = new Set([403, 404])
 const isExpected = (session: Session, error: unknown): boolean =>
   !session.direct && error instanceof ApiError && expectedStatuses.has(error.status)
 
-/** Whether a hold or a keep sign is known to protect the box. A removal checks those again, also for a caller that may not read them. */
-export const isHeld = async (session: Session, leaseId: string): Promise<boolean> => {
+/**
+ * Whether a hold or a keep sign is known to protect the box. A removal checks those again, also for a caller that may not read them.
+ * @param beyondMs ignores those that end by this time
+ */
+export const isHeld = async (session: Session, leaseId: string, beyondMs = 0): Promise<boolean> => {
   try {
     const { heldBack } = await readExplanation(session, leaseId)
-    return heldBack.some(({ kind }) => kind === 'hold' || kind === 'sign')
+    return heldBack.some(({ kind, until }) => (kind === 'hold' || kind === 'sign') && (until === null || Date.parse(until) > beyondMs))
   } catch (error) {
     if (isExpected(session, error)) return false
     throw error

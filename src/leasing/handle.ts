@@ -147,6 +147,11 @@ export const acquireLease = async (holder: Holder, given: TreeRequest, options: 
   const earlier = isOfTree && !created.reused ? await reportEarlierBoxes(holder, created.lease, options.installs) : []
   if (request.reuse !== undefined && !created.reused) named.push(...(await reportEarlierEdits(holder)))
   if (created.lease.spotFallback && !created.reused) holder.reporter.warn(`lease ${created.lease.id} ${spotFallbackText}`)
+  const { id, machineType, fallbackFrom } = created.lease
+  if (fallbackFrom && !created.reused)
+    holder.reporter.warn(
+      `lease ${id} got the type ${machineType}, because ${fallbackFrom} was not available, and can cost several times as much; to fail instead, pass --type ${fallbackFrom}`,
+    )
   if (earlier !== 'unknown') await cleanBeside(holder, request, [...named, ...earlier])
   await reportOverdue(holder, created.lease.backend)
   return handleOf(holder, created, createAgain)

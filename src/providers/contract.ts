@@ -185,6 +185,8 @@ export interface Provider extends Timing {
   ): Promise<Change.RemoveOutcome>
   /** A command or console address for deleting the resource by hand. No secrets. */
   manualRemoval?(resource: ResourceIdentity, config: Config): string
+  /** A command that starts a cloud machine again, if its guard only stops it. No secrets. */
+  manualStart?(machine: ResourceIdentity, config: Config): string
 
   /** Yields pages, and one coverage for each location and kind, including failed ones. Throws only if the whole account is unusable. */
   list?(locations: readonly string[], config: Config, context: CallContext): AsyncIterable<ListingItem>

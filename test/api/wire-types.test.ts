@@ -15,7 +15,7 @@ describe('the schemas of the API', () => {
   test('accept what the engine renders, and refuse it with a field more, a field less or of another type', async () => {
     const { body } = await bench().call('POST', '/v1/leases', {}, { headers: { prefer: 'respond-async' } })
     const rows = await bench().store.read((session) => session.db.selectFrom('leases').selectAll().execute())
-    const [view] = await bench().store.read((session) => leaseViews(session, rows))
+    const [view] = await bench().store.read((session) => leaseViews(session, rows, Date.now()))
     expect(view).toEqual(body['lease'])
     const schema = Compile(Lease as TSchema)
     expect(schema.Check(view)).toBe(true)

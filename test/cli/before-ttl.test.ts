@@ -20,12 +20,12 @@ it.each([
 })
 
 /** The time to end the command comes just after its start. */
-const runNearTtl = async (lease, { extendsBy = 0, ...options } = {}) => {
+const runNearTtl = async (lease, { extendsBy = 0, changes = {}, ...options } = {}) => {
   const { folder: root, remove } = scratchFolder()
   onTestFinished(remove)
   sh(root, 'git init -q home; echo old > home/code')
   const known = { ...standInLease(), provider: 'aws', ttlSeconds: 3600, ...lease }
-  const latest = { ...known, ttlSeconds: known.ttlSeconds + extendsBy }
+  const latest = { ...known, ttlSeconds: known.ttlSeconds + extendsBy, ...changes }
   let createdAt = Date.now()
   const handle = {
     lease: known,
@@ -49,10 +49,15 @@ it('ends the command, and saves its download and its edits', async () => {
   expect(ran).toEqual({ endedBy: 'ttl', hasModel: true, code: 'new\n', said: expect.stringMatching(/is ended at 2\S+Z to save/) })
 })
 
+it('ends a command whose hold was lifted since its last heartbeat', async () => {
+  expect(await runNearTtl({ held: true }, { changes: { held: undefined }, sleeps: 600 })).toMatchObject({ endedBy: 'ttl', hasModel: true })
+})
+
 it.each([
   ['has no results to save', {}, { download: null }],
   ['is in a box that the TTL only stops', { provider: 'docker' }, {}],
   ['is in a held box', { held: true }, {}],
+  ['is held while it runs', {}, { changes: { held: true } }],
   ['has been given more time by another command', {}, { extendsBy: 3600 }],
 ])('lets a command finish that %s', async (_case, lease, options) => {
   expect((await runNearTtl(lease, options)).endedBy).toBeNull()

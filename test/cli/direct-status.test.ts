@@ -137,3 +137,14 @@ it('needs no review for an expired machine that its watcher deletes', async () =
   expect(await world.json('status')).toMatchObject({ review: { items: [] }, direct: { machines: [{ disposition: 'scheduled' }] } })
   expect(await world.json('machines')).toMatchObject([{ endedBy: expect.stringContaining("its backend's watcher") }])
 })
+
+it('prints an expired lease as expired in every command, and keeps its state in JSON', async () => {
+  const world = await priced()
+  await world.warmup('--slug live')
+  world.expire(await world.warmup('--slug old'))
+  expect((await world.run('list')).out).toMatch(/ old +expired .* live +active /s)
+  expect((await world.run('status old')).out).toMatch(/^state +expired$/m)
+  expect((await world.run('status')).out).toMatch(/^leases +1 active, 1 expired$/m)
+  expect((await world.run('explain old')).out).toContain('The lease has expired')
+  expect(await world.json('status old')).toMatchObject({ state: 'active', status: { code: 'expired' } })
+})

@@ -145,3 +145,32 @@ it.each([
   const [, remedy] = /delete it with "leasehold (stop \w+)/.exec(deleted.detail)
   expect([await cli(remedy), fake.left()]).toMatchObject([{ status: 0 }, [0, 0, 0]])
 })
+
+it.each([
+  [2, 0],
+  [99, 7],
+])('a direct stop of a server that is locked for %i calls exits %i', async (lockedCalls, status) => {
+  await setUp('direct')
+  await warmup()
+  const deletes = () => cloud.calls.filter(({ method, path }) => method === 'DELETE' && path.startsWith('servers')).length
+  cloud.inject(({ method }) => method === 'DELETE' && deletes() < lockedCalls && refusal(423, 'locked'))
+  expect(await cli(`stop ${id}`)).toMatchObject({ status })
+  expect([deletes(), fake.servers.size]).toEqual(status === 0 ? [3, 0] : [14, 1])
+})
+
+it('retries a locked server also after an earlier stop has failed', async () => {
+  await setUp('direct')
+  await warmup()
+  const answers = [refusal(403, 'forbidden'), refusal(423, 'locked')]
+  cloud.inject(({ method }) => method === 'DELETE' && answers.shift())
+  expect([(await cli(`stop ${id}`)).status, (await cli(`stop ${id}`)).status]).toEqual([7, 0])
+})
+
+it('says when a create falls back to a dearer type, also while the lack is remembered', async () => {
+  await setUp('direct')
+  const fellBack = async (flags) => /got the type cpx22, because cx23 was not available/.test((await cli(`warmup ${flags}`)).err)
+  expect(await fellBack('--provider hetzner')).toBe(false)
+  fake.soldOut.push('cx23')
+  expect([await fellBack('--provider hetzner'), await fellBack('--provider hetzner')]).toEqual([true, true])
+  expect(await fellBack('--provider hetzner --type cpx22')).toBe(false)
+})

@@ -145,7 +145,7 @@ export const Lease = component(
     machine: may(described(Machine, 'Present if the lease or its fleet chose a machine.')),
     services: may(described(Type.Array(text()), 'The names of the services beside the box. Present if it has any.')),
     cleanup: Cleanup,
-    status: may(described(shownStatus, 'Its state, its deletion and what blocks that. Only when leases are read.')),
+    status: may(described(shownStatus, 'Its state, its deletion and what blocks that.')),
     expired: may(
       described(
         closed({
@@ -162,8 +162,9 @@ export const Lease = component(
       ...time(),
       description: 'When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be.',
     }),
-    held: may(flag({ description: 'For a live lease that a hold protects from deletion. A coordinator sets it only in a list.' })),
+    held: may(flag({ description: 'For a live lease that a hold or freeze protects from deletion beyond its TTL.' })),
     machineType: may(text({ description: 'The type that the machine has, on a provider with types.' })),
+    fallbackFrom: may(text({ description: "On Hetzner, the backend's first type if it was not available, and the machine has another." })),
     forecast: may(described(ref(Forecast), 'Only in a list with `forecast=true`, for a lease whose machine runs.')),
     spotFallback: may(
       flag({ description: 'Present only if spot was requested, and the machine is on demand because spot capacity or quota ran out.' }),

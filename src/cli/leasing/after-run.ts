@@ -14,6 +14,7 @@ import { fetchAdvice } from '../../leasing/unreturned.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
+import { rescueText } from '../../model/direct/machines.ts'
 import { notesOf } from '../../model/direct/auto-cleanup.ts'
 import { waitsOf } from '../../model/direct/wait.ts'
 import { unknownLeaseText } from '../../model/installation/stop.ts'
@@ -196,8 +197,10 @@ const leaveStopped = async ({ cli, handle }: Run, { syncedBack }: RunResult): Pr
 /** For a direct cloud machine. */
 const reportResultsDeadline = async ({ cli, handle: { holder, lease } }: Run): Promise<void> => {
   const machines = await holder.direct?.machines()
-  const until = machines?.find(({ leaseID }) => leaseID === lease.id)?.resultsUntil
-  if (until) cli.say(`fetch the results of ${lease.id} before ${until}; after that, its machine can be deleted with them`)
+  const machine = machines?.find(({ leaseID }) => leaseID === lease.id)
+  if (!machine?.resultsUntil) return
+  cli.say(`fetch the results of ${lease.id} before ${machine.resultsUntil}; after that, its machine can be deleted with them`)
+  if (machine.guardStop) cli.say(rescueText(machine))
 }
 
 /** Says how long the box has the run's unsaved results. Never throws, so that the command's status is kept. */

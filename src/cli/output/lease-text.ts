@@ -4,7 +4,6 @@ import { forgetAdvice, lostAccountText } from '../../model/account.ts'
 import { backstopText } from '../../model/keeping/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
-import { statusOf } from '../../model/status/lease.ts'
 import { stopAdvice } from '../../model/lease/stopped.ts'
 import { isSharedByBranches, isTreeName } from '../../model/lease/tree-name.ts'
 import { spotFallbackText } from '../../model/provision/spot.ts'
@@ -38,8 +37,8 @@ const deletionText = (cleanupAt: string | null, nowMs: number): string => {
 export const leaseColumns = (nowMs: number, isEndless: (lease: LeaseView) => boolean): Column<LeaseView>[] => [
   { title: 'ID', cell: (lease) => lease.id },
   { title: 'SLUG', cell: (lease) => lease.slug },
-  { title: 'STATE', cell: (lease) => statusOf(lease, nowMs).text, style: (lease) => toneStyles[statusOf(lease, nowMs).tone] },
-  { title: 'CLEANUP', cell: (lease) => (lease.expired ? deletionText(lease.expired.cleanupAt, nowMs) : statusOf(lease, nowMs).why) },
+  { title: 'STATE', cell: ({ status, state }) => status?.text ?? state, style: ({ status }) => (status ? toneStyles[status.tone] : null) },
+  { title: 'CLEANUP', cell: (lease) => (lease.expired ? deletionText(lease.expired.cleanupAt, nowMs) : lease.status?.why) },
   { title: 'PROJECT', optional: 2, cell: (lease) => lease.project },
   { title: 'PROVIDER', optional: 3, cell: (lease) => lease.provider },
   { title: 'OWNER', optional: 5, cell: (lease) => lease.ownerName ?? lease.owner },
@@ -108,13 +107,12 @@ export const personText = ({ id, cleanup: { state, retryAt, removalID } }: Lease
 
 export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails = {}): string => {
   const now = cli.io.now()
-  const { cleanup } = lease
-  const status = statusOf(lease, now)
+  const { cleanup, status } = lease
   return cli.fields([
     ['id', lease.id],
     ['slug', lease.slug],
     ['reuse name', lease.reuse ?? null],
-    ['state', status.text],
+    ['state', status?.text ?? lease.state],
     ['project', lease.project],
     ['owner', lease.ownerName ?? lease.owner],
     ['provider', `${lease.provider} (backend ${lease.backend})`],
@@ -147,7 +145,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails 
     ['access warning', lease.accessWarning],
     ['warning', lease.warning],
     ['waiting', lease.waitsUntil === undefined ? null : waitText(Date.parse(lease.waitsUntil))],
-    ['cleanup', status.why ?? null],
+    ['cleanup', status?.why ?? null],
     ['cleanup attempts', cleanup.attempts > 0 ? cleanup.attempts : null],
     ['cleanup error', cleanup.error],
     ['cleanup retry', time(cleanup.retryAt, now)],

@@ -38,7 +38,7 @@ import { releaseLease } from '../leases/release.ts'
 import { adoptExpired, groupOf, leftBehind, type Unclaimed } from './adopt-expired.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { readBox } from './box.ts'
-import { dueFactsOf } from './due.ts'
+import { dueFactsOf, startCommandOf } from './due.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
 import { resume } from './run-steps.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
@@ -191,7 +191,7 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
     const since = stay?.reason === 'results' ? stay.until - resultsWaitMs : now
     if (seenAt(due) === null && run.mode === 'delete') file.write(due.claim, withNotes(due.claim, { reportedAt: String(since) }))
     const stop = stopCommand([{ leaseID: file.leaseID, isClaimedElsewhere: isClaimedElsewhere(runtime, file.leaseID) }])
-    return withWaitAdvice(verdict, await priceOf(runtime, record), stop)
+    return withWaitAdvice(verdict, await priceOf(runtime, record), stop, startCommandOf(runtime, record))
   }
   if (!changesSomething(verdict)) return verdict
   if (run.mode === 'report') return withIgnoredWait(verdict, due?.isBeingDeleted === false ? stayFor('automatic', due.stays, now) : null)

@@ -6,13 +6,14 @@ import { type HoldRecord, laterHolds, waitsOf } from '../../model/direct/wait.ts
 import { isLive } from '../../model/lease/index.ts'
 import type { MachineWaits, Use, Waits } from '../../model/lease/stay.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
+import { identityOf } from '../../store/attempts.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import { listHolds } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { gatherStays } from '../../store/stays.ts'
 import { leaseFacts } from '../facts.ts'
 import { holdTargetOf } from '../keeping/deadline.ts'
-import { loadRecord } from './record.ts'
+import { type LeaseRecord, loadRecord } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 
@@ -70,6 +71,12 @@ const boxWaits = async (runtime: DirectRuntime, record: DueRecord, graceMs: numb
   const { expiredAt } = recordedFacts(record)
   const waits = waitsOf(notesOf(record.claim), { expiredAt, reuse: record.lease.reuse, graceMs })
   return waits && { ...waits, holdEndsAt: await holdEndOf(runtime, record, expiredAt) }
+}
+
+/** Null unless the machine's guard only stops it. */
+export const startCommandOf = ({ context }: DirectRuntime, { lease, attempt, config }: LeaseRecord): string | null => {
+  const identity = identityOf(attempt)
+  return (identity && context.providers.get(lease.provider)?.manualStart?.(identity, config)) ?? null
 }
 
 const machineWaits = async (runtime: DirectRuntime, record: DueRecord): Promise<MachineWaits> => {

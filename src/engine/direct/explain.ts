@@ -1,8 +1,9 @@
 /** `explain` in direct mode, where the guard and cleanup take the place of expiry, sweeps and the backstop. */
+import { iso } from '../../lib/iso-time.ts'
 import { automaticAt, notesOf } from '../../model/direct/auto-cleanup.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
-import { movingLabels } from '../../model/direct/labels.ts'
+import { directLabels, movingLabels } from '../../model/direct/labels.ts'
 import { canWake } from '../../model/direct/wake.ts'
 import { directOutlook } from '../../model/explain/direct-outlook.ts'
 import { endOfBlocks, withNotes, type Outlook } from '../../model/explain/forecast.ts'
@@ -16,7 +17,7 @@ import { conclusionNode } from '../explain/types.ts'
 import { leaseFacts } from '../facts.ts'
 import { readStopped } from '../leases/stopped.ts'
 import { readBox } from './box.ts'
-import { dueFactsOf, useOf } from './due.ts'
+import { dueFactsOf, startCommandOf, useOf } from './due.ts'
 import { findRecord, isGone, leaseOfRef, removalOf, type LeaseRecord } from './record.ts'
 import { type DirectRuntime, hasWatcher } from './runtime.ts'
 import { floorOf, withFloor } from '../../model/direct/floor.ts'
@@ -43,16 +44,20 @@ const outlookOf = async (
   if (file.kind !== 'claim') return unclaimed
   const { claim } = file
   const [facts, provider, read] = [leaseFacts(lease), providerOf(runtime.context, lease.provider), await readBox(runtime, record)]
-  const moving = movingLabels({ ...facts, state: notesOf(claim).boxState === 'running' ? 'running' : 'ready' })
+  const state = notesOf(claim).boxState === 'running' ? 'running' : 'ready'
+  const labels = directLabels({ ...facts, state, leaseId: lease.id, slug: lease.slug, provider: lease.provider }, {})
   const floorAt = notesOf(claim).floorState === 'written' ? floorOf(notesOf(claim)) : 0
   const assumed: BoxRead = {
     kind: 'present',
-    labels: { ...claim.labels, ...withFloor(moving, floorAt) },
+    labels: { ...labels, ...withFloor(movingLabels({ ...facts, state }), floorAt) },
     guard: provider.backstop === 'none' ? null : { kind: 'armed' },
   }
   const { blocks = [], stays = [], backstop, headline, machine, remaining = [] } = recorded
-  // Nothing is assumed about a box whose whole account may be gone.
-  const isAssumed = read.kind === 'unreadable' && !(backstop === undefined && blocks.some(({ kind }) => kind === 'account'))
+  const isOutOfReach = backstop === undefined && blocks.some(({ kind }) => kind === 'account')
+  // A cloud machine's guard does not need these credentials, whereas a Docker box does not outlive its Engine.
+  const isAssumed = keepsFiles(lease)
+    ? read.kind === 'unreadable' && !isOutOfReach
+    : read.kind === 'unreadable' || read.kind === 'other_account'
   const due = await dueFactsOf(runtime, { ...record, claim })
   const use = await useOf(runtime, lease.id, lockWaitMs)
   const cleanupAt = automaticAt(due)
@@ -71,6 +76,7 @@ const outlookOf = async (
     reasons: due.stays,
     hasUncollected: hasResults(runtime.claims.resultFacts(lease.id)),
     hasWatcher: hasWatcher(runtime, lease),
+    startCommand: startCommandOf(runtime, record),
     isOpen: use === 'program',
     ttlEndsAt: hardEnd(facts),
     liveRun: notesOf(claim).boxState === 'running' && use === 'command',
@@ -79,7 +85,10 @@ const outlookOf = async (
     autoCleanupAt: cleanupAt === null ? null : Math.max(cleanupAt, restEnd),
     graceMs,
   })
-  const unread = isAssumed ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []
+  const unread = isAssumed && 'why' in read ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []
+  const watcherAt = outlook.causes?.find(({ condition }) => condition === 'watcher-lives')?.dueAt
+  if (isOutOfReach && watcherAt !== undefined && blocks.every(({ kind }) => kind === 'account'))
+    unread.push(`Its backend's watcher may have other credentials, and can then delete it from ${iso(watcherAt)}.`)
   // Only the records say how to end a removal that a sign or a review has blocked.
   const { next } =
     record.removals.length > 0 && blocks.some(({ kind }) => kind === 'sign' || kind === 'review' || kind === 'account') ? recorded : outlook

@@ -1,7 +1,7 @@
 /** The cloud machines and pods that this data folder has records of. No provider is called. */
 import { iso } from '../../lib/iso-time.ts'
 import { storedPrice, tablePrice } from '../../model/cost.ts'
-import { expiredAtOf, notesOf } from '../../model/direct/auto-cleanup.ts'
+import { expiredAtOf, leaseEndOf, notesOf } from '../../model/direct/auto-cleanup.ts'
 import { type Claim, isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { machineStateOf, type DirectMachineView } from '../../model/direct/machines.ts'
@@ -17,7 +17,7 @@ import { savePrice } from '../../store/costs.ts'
 import { findingsAbout } from '../../store/findings.ts'
 import { leaseFacts } from '../facts.ts'
 import { isClaimedElsewhere } from './auto-cleanup.ts'
-import { dueFactsOf, isBeingDeleted } from './due.ts'
+import { dueFactsOf, isBeingDeleted, startCommandOf } from './due.ts'
 import { deletionBlock, loadRecord, unfinishedLeases, type LeaseRecord } from './record.ts'
 import { hasWatcher, timeOf, type DirectRuntime } from './runtime.ts'
 import { endlessMs, floorOf } from '../../model/direct/floor.ts'
@@ -60,6 +60,7 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
   const floorAt = read.kind === 'claim' ? floorOf(notesOf(read.claim)) : 0
   const resultsAt = read.kind === 'claim' ? await resultsDeadline(runtime, record, read.claim) : null
   const ttlEndsAt = hardEnd(leaseFacts(lease))
+  const leaseEndsAt = read.kind === 'claim' ? leaseEndOf(read.claim, { expiresAt: lease.expires_at, ttlEndsAt }) : ttlEndsAt
   const facts: DirectMachine = {
     isKept: isKept || isHeld,
     endlesslyHeldSince: floorAt === endlessMs && !isKept ? Math.min(lease.expires_at, isOrdered ? orderedAt : Infinity) : null,
@@ -71,12 +72,14 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
     now,
   }
   const keptState = isKept ? 'kept' : 'held'
+  const resultsUntil = resultsAt === null || facts.isKept || floorAt === endlessMs ? null : iso(resultsAt)
+  const start = startCommandOf(runtime, record)
   return {
     leaseID: lease.id,
     slug: lease.slug,
     provider: lease.provider,
     backend: lease.backend,
-    state: facts.isKept ? keptState : machineStateOf(facts, ttlEndsAt),
+    state: facts.isKept ? keptState : machineStateOf(facts, leaseEndsAt),
     disposition: dispositionOf({ kind: 'direct', ...facts }),
     createdAt: iso(lease.created_at),
     endsAt: iso(facts.endlesslyHeldSince ?? (isOrdered ? orderedAt : facts.expiredAt)),
@@ -84,7 +87,8 @@ const viewOf = async (runtime: DirectRuntime, record: LeaseRecord, now: number):
     price: await priceOf(runtime, record),
     error: failed?.error ?? (isHeld ? null : (failed?.held_by ?? null)),
     hasResults: resultsAt !== null,
-    resultsUntil: resultsAt === null || facts.isKept || floorAt === endlessMs ? null : iso(resultsAt),
+    resultsUntil,
+    ...(resultsUntil !== null && start !== null && { guardStop: { at: iso(cleanupAt), start } }),
     isClaimedElsewhere: isClaimedElsewhere(runtime, lease.id),
   }
 }

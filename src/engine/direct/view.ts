@@ -1,7 +1,7 @@
 /** A direct lease as it is now. Without a coordinator, nothing updates its rows between commands. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { iso } from '../../lib/iso-time.ts'
-import { automaticAt } from '../../model/direct/auto-cleanup.ts'
+import { automaticAt, leaseEndOf } from '../../model/direct/auto-cleanup.ts'
 import { isReady } from '../../model/direct/claim-file.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { canWake } from '../../model/direct/wake.ts'
@@ -18,8 +18,6 @@ import { loadRemovals } from '../remove/load.ts'
 import { dueFactsOf } from './due.ts'
 import { deletionBlock, type LeaseRecord, loadRecord } from './record.ts'
 import { type DirectRuntime, timeOf } from './runtime.ts'
-import { isLive } from '../../model/lease/index.ts'
-import { leaseFacts } from '../facts.ts'
 
 /** A list must not wait long for an Engine that is down. */
 const stateMs = 2000
@@ -70,21 +68,29 @@ const asItIsNow = async (runtime: DirectRuntime, recorded: LeaseView): Promise<L
   return { ...lease, cleanup: { ...lease.cleanup, heldBy: remaining ?? `${heldBy}, which has ended` } }
 }
 
+/** A cloud machine's lease has no field `expired`, so only its status shows that. */
+const isMachineOver = async (runtime: DirectRuntime, lease: LeaseView): Promise<boolean> => {
+  if (lease.state !== 'active' || lease.cleanup.state !== 'none' || lease.keep || keepsFiles(lease)) return false
+  const read = runtime.claims.read(lease.id)
+  const ttlEndsAt = hardEnd({ createdAt: Date.parse(lease.createdAt), ttlSeconds: lease.ttlSeconds })
+  const expiresAt = Date.parse(lease.expiresAt)
+  const endsAt = read.kind === 'claim' ? leaseEndOf(read.claim, { expiresAt, ttlEndsAt }) : expiresAt
+  return isExpired(endsAt, surelyReached(await timeOf(runtime)))
+}
+
 export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
   const lease = await asItIsNow(runtime, recorded)
-  if (lease === recorded) return lease
+  const isOver = await isMachineOver(runtime, lease)
+  if (lease === recorded && !isOver) return lease
   const { store } = runtime.context
   const now = await store.now()
-  return withStatus(lease, await store.read((session) => readObstacles(session, now)), now)
+  return withStatus(lease, await store.read((session) => readObstacles(session, now)), now, isOver)
 }
 
 /** @throws LeaseholdError not_found */
 export const viewDirect = async (runtime: DirectRuntime, leaseID: string): Promise<LeaseView> => {
-  const record = await loadRecord(runtime, leaseID)
-  const view = await currentView(runtime, await getLease(runtime.context, runtime.actor, leaseID))
-  const outlivesTtl =
-    isLive(view.state) && (await deletionBlock(runtime, record, { notBefore: hardEnd(leaseFacts(record.lease)) })) !== null
-  return outlivesTtl ? { ...view, held: true } : view
+  const { lease } = await loadRecord(runtime, leaseID)
+  return currentView(runtime, await getLease(runtime.context, runtime.actor, lease.id))
 }
 
 /** When the data of the box's services is deleted, unless the box is used again. */

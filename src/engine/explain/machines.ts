@@ -4,8 +4,6 @@ import { comparedByEnd, storedPrice } from '../../model/cost.ts'
 import type { MachineView, ShownStatus, UnverifiedView } from '../../model/wire/index.ts'
 import { listFindings } from '../../store/findings.ts'
 import { leasesByIds } from '../../store/leases.ts'
-import { readObstacles } from '../../store/obstacles.ts'
-import { withStatus } from '../leases/status.ts'
 import { leaseViews } from '../leases/views.ts'
 import { activeHolds, listFreezes } from '../../store/holds.ts'
 import type { Session } from '../../store/store.ts'
@@ -61,15 +59,15 @@ const dismissed: ShownStatus = { code: 'dismissed', text: 'orphaned, dismissed',
 const readStatuses = async (session: Session, rows: readonly MachineRow[], now: number): Promise<Map<string, ShownStatus>> => {
   const leased = rows.filter((row) => (row.kind === 'lease' || row.kind === 'held') && row.stray_key === null)
   const orphans = rows.filter(({ kind }) => kind === 'orphan').map(({ subject }) => subject)
-  const obstacles = await readObstacles(session, now)
   const leases = await leaseViews(
     session,
     await leasesByIds(
       session,
       leased.map(({ subject }) => subject),
     ),
+    now,
   )
-  const ofLeases = new Map(leases.map((lease) => [lease.id, withStatus(lease, obstacles, now).status]))
+  const ofLeases = new Map(leases.map((lease) => [lease.id, lease.status]))
   const statuses = new Map((await dismissedOrphans(session, orphans)).map((target) => [target, dismissed]))
   for (const row of leased) {
     const status = ofLeases.get(row.subject)

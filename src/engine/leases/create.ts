@@ -300,7 +300,7 @@ const create = async (
     const named = reuse && !isRepeated ? await takeNamed(tx, reuse, examined) : null
     if (named?.kind === 'reused') {
       requireMayKeep(request, project)
-      const [shown] = await leaseViews(tx, [named.row])
+      const [shown] = await leaseViews(tx, [named.row], tx.now)
       return {
         lease: named.row,
         replayed: false,
@@ -329,7 +329,7 @@ const create = async (
       before === null
         ? await reserve(context, tx, { actor, request: { ...request, ttlSeconds }, place, leaseId, requestKey, fixed, reuse })
         : { row: before, warning: null }
-    const [shown] = await leaseViews(tx, [made.row])
+    const [shown] = await leaseViews(tx, [made.row], tx.now)
     return {
       lease: made.row,
       replayed: before !== null,

@@ -24,8 +24,6 @@ import { leaseToken } from '../identity/lease-token.ts'
 import { companionsOf, conditionsOf, marked } from '../reports/marks.ts'
 import { leaseNotFound, resolveLease, resolveName } from './name.ts'
 import { leaseViews } from './views.ts'
-import { leaseBlocks, withStatus } from './status.ts'
-import { readObstacles } from '../../store/obstacles.ts'
 
 /** @throws LeaseholdError forbidden */
 export const requireManage = (actor: Actor, lease: LeaseRow): void => {
@@ -40,9 +38,8 @@ export const getLease = async (context: EngineContext, actor: Actor, key: string
   return context.store.read(async (session) => {
     for (let read = 1; ; read++) {
       const row = await resolveLease(session, actor, key, now, 'read')
-      const [view] = await leaseViews(session, [row])
-      if (read === mostReads || (await leaseById(session, row.id))?.state === row.state)
-        return withStatus(view as LeaseView, await readObstacles(session, now), now)
+      const [view] = await leaseViews(session, [row], now)
+      if (read === mostReads || (await leaseById(session, row.id))?.state === row.state) return view as LeaseView
     }
   })
 }
@@ -100,10 +97,7 @@ export const listLeases = async (context: EngineContext, actor: Actor, input: Li
             session,
             rows.map((row) => row.instance_id),
           )
-    const obstacles = await readObstacles(session, now)
-    return (await leaseViews(session, rows)).map((plain) => {
-      const isHeld = isLive(plain.state) && leaseBlocks(plain, obstacles).includes('held')
-      const view = withStatus(isHeld ? { ...plain, held: true } : plain, obstacles, now)
+    return (await leaseViews(session, rows, now)).map((view) => {
       const kind = kinds.get(view.instanceID)
       const perhapsKinds = companionsOf(context.providers, view.provider)
       return marked(view, shownBy(input, { ...view, kinds: kind === undefined ? null : [kind], perhapsKinds, labels: [view.labels] }))
@@ -142,9 +136,10 @@ export const settledLease = async (
     // Subscribe before reading, so that a change in between is not missed.
     const remainingMs = end - performance.now()
     const change = remainingMs > 0 ? context.signals.nextChange(leaseId, Math.min(pollMs, remainingMs)) : undefined
+    const now = await context.store.now()
     const view = await context.store.read(async (session) => {
       const row = await leaseById(session, leaseId)
-      return row ? (await leaseViews(session, [row]))[0] : undefined
+      return row ? (await leaseViews(session, [row], now))[0] : undefined
     })
     if (!view) throw leaseNotFound(leaseId)
     if (isSettled(view) || !change) return view

@@ -6,9 +6,11 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
+import { readObstacles } from '../../store/obstacles.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { resolveLease } from './name.ts'
+import { withStatus } from './status.ts'
 import { leaseView } from './views.ts'
 import { createAccessRefresh } from './access.ts'
 import { applyHeartbeats, applyToKnown, type Heartbeat, type HeartbeatResult, type HeartbeatInput } from './heartbeat-batch.ts'
@@ -88,6 +90,13 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
     if (lease.state === 'active') remember(lease, read)
     return read
   }
+  const obstaclesAt = coalesce(
+    async (times: number[]) => {
+      const obstacles = await store.read((session) => readObstacles(session, Math.max(...times)))
+      return times.map(() => obstacles)
+    },
+    { largest: 128 },
+  )
   const refreshAccess = createAccessRefresh(context)
   return async (actor, key, input) => {
     await context.catchUp()
@@ -101,6 +110,6 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
       answer,
       attempts.find((attempt) => attempt.id === instance?.attempt_id),
     )
-    return leaseView(answer, instance, attempts, [])
+    return withStatus(leaseView(answer, instance, attempts, []), await obstaclesAt(answer.updated_at), answer.updated_at)
   }
 }

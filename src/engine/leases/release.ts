@@ -83,7 +83,7 @@ export interface ReleaseInput {
 const requireOwn = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   const to = leftByFork(await readInstallation(tx), lease.created_at)
   if (to === null) return
-  const [view] = await leaseViews(tx, [lease])
+  const [view] = await leaseViews(tx, [lease], tx.now)
   if (isAbandonedByFork(view?.cleanup)) throw new LeaseholdError('lease_ended', `${lease.id} was not released: ${abandonedByForkText}`)
   // A lease whose deletion was verified before the fork needs no error.
   if (!isLive(lease.state) && view?.cleanup.leftTo === null) return
@@ -199,7 +199,7 @@ export const releaseLease = async (context: EngineContext, actor: Actor, key: st
         `${lease.id} was not released: its provider is ${lease.provider}, not ${input.expectedProvider}. Correct or omit the provider`,
       )
     await release(context, tx, actor, lease, input.delete, 'released')
-    return (await leaseViews(tx, [(await leaseById(tx, id)) as LeaseRow]))[0] as LeaseView
+    return (await leaseViews(tx, [(await leaseById(tx, id)) as LeaseRow], tx.now))[0] as LeaseView
   })
   wakeAll(context, id)
   if (view.releaseDeletesServer === false) context.signals.wake('backstop')
@@ -244,7 +244,7 @@ export const cancelCreate = async (context: EngineContext, actor: Actor, id: str
         await appendEvents(tx, [event(tx, 'lease.cancelled', {}, { project: row.project, actor: actor.name, targets: [leaseTarget(row)] })])
       }
     }
-    return existing ? ((await leaseViews(tx, [(await leaseById(tx, id)) as LeaseRow]))[0] as LeaseView) : undefined
+    return existing ? ((await leaseViews(tx, [(await leaseById(tx, id)) as LeaseRow], tx.now))[0] as LeaseView) : undefined
   })
   wakeAll(context, id)
   return { canceledCreate: { version: 1, requestedLeaseID: id, createAttemptID, state: 'canceled' }, ...(lease ? { lease } : {}) }

@@ -7,6 +7,7 @@ import { abandonedByForkText, isAbandonedByFork } from '../../model/installation
 import { keepsFailing } from '../../model/removal/retry.ts'
 import { cleanupState, isOrphanCause, isOverRemoval } from '../../model/removal/state.ts'
 import { isLive } from '../../model/lease/index.ts'
+import { fallbackKey } from '../../model/provision/machine.ts'
 import { isSpotFallback } from '../../model/provision/spot.ts'
 import type { AttemptView, CleanupView, InstanceView, LeaseView } from '../../model/wire/index.ts'
 import { recordedMachine, attemptsOf, fixedBackstopAt, lacksBackstop, placementOf, type AttemptRow } from '../../store/attempts.ts'
@@ -16,8 +17,10 @@ import { openUnderRefs } from '../../store/findings.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../../store/installation.ts'
 import { instancesByIds, machineOf, servicesOf, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
+import { readObstacles } from '../../store/obstacles.ts'
 import { removalsOfInstances, type RemovalRow } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
+import { withStatus } from './status.ts'
 
 const noCleanup: CleanupView = {
   state: 'none',
@@ -157,6 +160,7 @@ export const leaseView = (
   const placement = attempt !== undefined && attempt.id === instance?.attempt_id ? placementOf(attempt) : undefined
   const hasFallenBack = placement !== undefined && isSpotFallback(placement)
   const machineType = placement?.choice['type']
+  const fallbackFrom = placement?.choice[fallbackKey]
   const making = lease.state === 'provisioning' ? instance : undefined
   const waiting = removal ?? making
   const waits = waiting === undefined ? null : waitsUntil(waiting)
@@ -199,6 +203,7 @@ export const leaseView = (
     fleet: lease.fleet,
     ...(instance?.machine ? { machine: machineOf(instance) } : {}),
     ...(machineType !== undefined && { machineType }),
+    ...(fallbackFrom !== undefined && { fallbackFrom }),
     ...(hasFallenBack && { spotFallback: true }),
     ...(instance?.services ? { services: Object.keys(servicesOf(instance)) } : {}),
     cleanup: remaining.length === 0 ? cleanup : { ...cleanup, remaining },
@@ -209,8 +214,8 @@ export const leaseView = (
   }
 }
 
-/** The views of many leases in at most six statements, in the order given. */
-export const leaseViews = async (session: Session, leases: readonly LeaseRow[]): Promise<LeaseView[]> => {
+/** The views of many leases in at most seven statements, in the order given. */
+export const leaseViews = async (session: Session, leases: readonly LeaseRow[], now: number): Promise<LeaseView[]> => {
   const instances = new Map(
     (
       await instancesByIds(
@@ -228,11 +233,12 @@ export const leaseViews = async (session: Session, leases: readonly LeaseRow[]):
   // Only terminated instances count: a box that is idle in its fleet or leased again no longer belongs to this lease.
   const refs = ended.filter((row) => row.state === 'terminated').map((row) => row.ref)
   const again = await openUnderRefs(session, refs)
+  const obstacles = await readObstacles(session, now)
   return leases.map((lease) => {
     const instance = instances.get(lease.instance_id)
     const view = leaseView(lease, instance, attempts.get(lease.instance_id) ?? [], removals.get(lease.instance_id) ?? [], own)
     const found = instance?.state === 'terminated' && !isLive(lease.state) ? again.get(instance.ref) : undefined
-    return found === undefined ? view : { ...view, cleanup: { ...view.cleanup, foundAgain: found } }
+    return withStatus(found === undefined ? view : { ...view, cleanup: { ...view.cleanup, foundAgain: found } }, obstacles, now)
   })
 }
 

@@ -16,23 +16,22 @@ const readMs = 3000
 export const losesFilesAtTtl = ({ lease, holder }: LeaseHandle): boolean =>
   lease.provider !== 'process' && (!holder.direct || !keepsFiles(lease) || isCi(holder.environment))
 
-/** Another command may have extended the lease or put a hold on it. If that cannot be read, the known TTL applies. */
+/** Another command may have extended the lease, or added or lifted a hold. If that cannot be read, the last answer applies. */
 const isReprieved = async (handle: LeaseHandle): Promise<boolean> => {
-  const { holder, lease } = handle
-  const signal = AbortSignal.timeout(readMs)
-  const [latest, hasHold] = await Promise.all([
-    getLease(holder.client, lease.id, undefined, signal).catch(() => lease),
-    unlessAborted(isHeld(holder, lease.id), signal).catch(() => false),
-  ])
-  if (latest.ttlSeconds > handle.lease.ttlSeconds) handle.lease = latest
-  return hasHold
+  const { holder } = handle
+  const { id } = handle.lease
+  const latest = await getLease(holder.client, id, undefined, AbortSignal.timeout(readMs)).catch(() => handle.lease)
+  handle.lease = latest.ttlSeconds > handle.lease.ttlSeconds ? latest : { ...handle.lease, held: latest.held === true }
+  if (latest.held) return true
+  // Only the provider shows a keep label.
+  return unlessAborted(isHeld(holder, id, handle.endsAt()), AbortSignal.timeout(readMs)).catch(() => false)
 }
 
 /** @returns a function that gives the time at which the command will be ended, in ms */
 export const endBeforeTtl = (handle: LeaseHandle, command: Command): (() => number) => {
   const startedAt = Date.now()
   const endTime = (): number => collectionTime({ endsAt: handle.endsAt(), ttlMs: handle.lease.ttlSeconds * 1000, startedAt })
-  const isDue = (): boolean => Date.now() >= endTime() && Date.now() < handle.endsAt() && handle.endsByItself() && !handle.lease.held
+  const isDue = (): boolean => Date.now() >= endTime() && Date.now() < handle.endsAt() && handle.endsByItself()
   const ended = new AbortController()
   void command.result.then(() => ended.abort())
   const follow = async (): Promise<void> => {

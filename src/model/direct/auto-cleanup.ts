@@ -33,6 +33,10 @@ const longestRetryMs = 3_600_000
 export const expiredAtOf = (claim: Claim, expiresAt: number): number =>
   isReady(claim) ? Math.max(expiresAt, floorOf(notesOf(claim))) + graceMsOf(notesOf(claim).boxState ?? '') : 0
 
+/** When a cloud machine's lease is over, in ms. A hold does not move that, and no client can resume after the TTL. */
+export const leaseEndOf = (claim: Claim, lease: { expiresAt: number; ttlEndsAt: number }): number =>
+  Math.min(lease.expiresAt + graceMsOf(notesOf(claim).boxState ?? ''), lease.ttlEndsAt)
+
 export interface DueFacts {
   claim: Claim
   expiredAt: number

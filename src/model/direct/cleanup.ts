@@ -279,7 +279,8 @@ export const isNoteworthy = ({ action, reason, waitsUntil }: CleanupRow): boolea
   waitsUntil !== undefined || reason === 'held' || (action !== 'skip' && reason !== 'unclaimed')
 
 /** Adds the price of a machine that waits for its results, and the way to keep it. */
-export const withWaitAdvice = <V extends CleanupVerdict>(verdict: V, price: Price | null, stop: string): V => {
+export const withWaitAdvice = <V extends CleanupVerdict>(verdict: V, price: Price | null, stop: string, start: string | null = null): V => {
   const cost = price === null ? 'at an unknown price' : `at up to ${amountText({ ...price, amount: price.perHour }, 'hourly')}/h`
-  return { ...verdict, why: `${verdict.why}; it is billed meanwhile, ${cost}; "${stop} --retain" keeps it longer` }
+  const restart = start === null ? '' : `, and "${start}" then undoes its guard's stop`
+  return { ...verdict, why: `${verdict.why}; it is billed meanwhile, ${cost}; "${stop} --retain" keeps it longer${restart}` }
 }

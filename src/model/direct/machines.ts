@@ -3,6 +3,11 @@ import type { DirectMachine, Disposition } from '../reports/disposition.ts'
 import type { Price, ReviewItemView, ReviewQueueView } from '../wire/index.ts'
 import { stopCommand } from './overdue.ts'
 
+export interface GuardStop {
+  at: string
+  start: string
+}
+
 export interface DirectMachineView {
   leaseID: string
   slug: string
@@ -23,13 +28,15 @@ export interface DirectMachineView {
   hasResults: boolean
   /** Until when its results are safe: its guard's time if that destroys them. Null without results, or if it is kept or held. */
   resultsUntil: string | null
+  /** Only with `resultsUntil`, if its guard stops it first: when, and the command that starts it again. */
+  guardStop?: GuardStop
   /** `stop` needs `--reclaim` for it. */
   isClaimedElsewhere: boolean
 }
 
 /** For a machine that nothing keeps. In the hour after a hold, its lease can be over although no cleanup takes it yet. */
-export const machineStateOf = ({ deletion, expiredAt, now }: DirectMachine, ttlEndsAt: number): DirectMachineView['state'] => {
-  if (deletion === null) return now < Math.min(expiredAt, ttlEndsAt) ? 'active' : 'expired'
+export const machineStateOf = ({ deletion, expiredAt, now }: DirectMachine, leaseEndsAt: number): DirectMachineView['state'] => {
+  if (deletion === null) return now < Math.min(expiredAt, leaseEndsAt) ? 'active' : 'expired'
   return deletion.hasFailed ? 'deletion-failed' : 'deleting'
 }
 
@@ -41,6 +48,14 @@ const commandOf = (machine: DirectMachineView): string => {
   return `${stopCommand([machine])}${machine.state === 'expired' && machine.hasResults ? ' --retain' : ''}`
 }
 
+/** How to reach the results of an expired machine. */
+export const rescueText = (machine: DirectMachineView, directFlag = ''): string => {
+  const { guardStop } = machine
+  const retain = `"${stopCommand([machine])} --retain${directFlag}"`
+  if (guardStop === undefined) return `to copy them first, run ${retain}, then "leasehold cp"`
+  return `its guard stops it at ${guardStop.at}, and it stays billed. To copy them after that, run ${retain}, then "${guardStop.start}", then "leasehold cp"`
+}
+
 const messageOf = (machine: DirectMachineView, directFlag: string): string => {
   const { slug, backend, state, error, resultsUntil } = machine
   const subject = `${slug} on backend ${backend}`
@@ -48,9 +63,8 @@ const messageOf = (machine: DirectMachineView, directFlag: string): string => {
   if (state !== 'expired')
     return `The deletion of ${subject} ${state === 'deleting' ? 'is not verified' : 'failed'}, so it may be billed${error === null ? '' : `: ${error}`}`
   const expired = `${subject} has expired, and its machine, disk or key may be billed.`
-  const retain = `${stopCommand([machine])} --retain${directFlag}`
   if (resultsUntil === null) return expired
-  return `${expired} Its uncollected results can be deleted as of ${resultsUntil}: to copy them first, run "${retain}", then "leasehold cp".`
+  return `${expired} Its uncollected results can be deleted as of ${resultsUntil}: ${rescueText(machine, directFlag)}.`
 }
 
 /**

@@ -38,6 +38,8 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   /** By `automaticAt`; null if automatic cleanup leaves this box. */
   autoCleanupAt: number | null
   hasWatcher?: boolean
+  /** The provider's command that starts a cloud machine which its guard has stopped. */
+  startCommand?: string | null
   /** The `autoCleanup` of the command that asks; null if it is off. */
   graceMs: number | null
 }
@@ -139,6 +141,10 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   const results = reasons.find(({ reason, until }) => reason === 'results' && until > now)
   if (results && box && facts.removal === 'none' && results.until < endlessMs)
     notes.push(`It ${waitText({ ...results, guardAt: guard[0]?.onlyStops === false ? guard[0].dueAt : undefined })}.`)
+  if (results && box && facts.removal === 'none' && facts.startCommand)
+    notes.push(
+      `A stopped machine stays billed. To copy its results, run "leasehold stop ${id} --retain", then "${facts.startCommand}", then "leasehold cp".`,
+    )
   if (facts.isOpen) notes.push('A program has the box open, and no cleanup deletes it until that program closes it.')
   if (attached && !attached.onlyStops) return { causes: [attached], notes, next }
   return { causes: [...(attached ? [attached] : guard), { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }

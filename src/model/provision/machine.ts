@@ -107,8 +107,11 @@ export const machineRefusal = (
 export const capacityMemoryMs = 300_000
 
 /** As users see it, such as `eu-west-1 (type m5.large)`. Equal placements have equal texts. */
+/** In the choice of a type that can cost much more than the backend's first type, which is the value. */
+export const fallbackKey = 'fallbackFrom'
+
 export const placementText = ({ location, choice }: Placement): string => {
-  const details = Object.entries(choice).map(([key, value]) => `${key} ${value}`)
+  const details = Object.entries(choice).flatMap(([key, value]) => (key === fallbackKey ? [] : `${key} ${value}`))
   return details.length === 0 ? location : `${location} (${details.toSorted().join(', ')})`
 }
 

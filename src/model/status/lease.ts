@@ -7,14 +7,18 @@ export type Block = 'held' | 'frozen'
 
 type Tone = ShownStatus['tone']
 
+/** Of a direct lease, which stays active until a cleanup. */
+export const expiredStatus = (marks: readonly string[]): ShownStatus => ({
+  code: 'expired',
+  text: ['expired', ...marks].join(', '),
+  tone: 'warn',
+})
+
 const liveStatus = (lease: LeaseView, blocks: readonly Block[], now: number): ShownStatus => {
   // An expired lease stays active until the first delete call is made.
   const isDue = lease.cleanup.state !== 'none' && Date.parse(lease.expiresAt) <= now
   if (lease.state === 'active' && isDue) return endedStatus(lease, 'expired', blocks)
-  if (lease.expired) {
-    const marks = [...(lease.expired.box === 'stopped' ? ['stopped'] : []), ...blocks]
-    return { code: 'expired', text: ['expired', ...marks].join(', '), tone: 'warn' }
-  }
+  if (lease.expired) return expiredStatus([...(lease.expired.box === 'stopped' ? ['stopped'] : []), ...blocks])
   const problems = [...blocks, ...(lease.state === 'active' && lease.accessWarning !== null ? ['no access'] : [])]
   const text = [lease.state, ...problems, ...(lease.keep ? ['keep'] : [])].join(', ')
   const tone = lease.state === 'active' ? 'good' : 'busy'
@@ -67,6 +71,3 @@ const endedStatus = (lease: LeaseView, state: string, blocks: readonly Block[]):
 /** @param now in ms */
 export const leaseStatus = (lease: LeaseView, blocks: readonly Block[], now: number): ShownStatus =>
   lease.state === 'active' || lease.state === 'provisioning' ? liveStatus(lease, blocks, now) : endedStatus(lease, lease.state, blocks)
-
-/** Answers to changes have no status. */
-export const statusOf = (lease: LeaseView, now: number): ShownStatus => lease.status ?? leaseStatus(lease, lease.held ? ['held'] : [], now)

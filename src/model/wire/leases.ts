@@ -106,7 +106,7 @@ export interface LeaseView {
   /** The names of the services beside the box. Present if it has any. */
   services?: string[]
   cleanup: CleanupView
-  /** Its state, its deletion and what blocks that. Only when leases are read. */
+  /** Its state, its deletion and what blocks that. */
   status?: ShownStatus
   /** Only in direct mode: the lease of this Docker or process box is past its expiry, and stays active until a cleanup. */
   expired?: {
@@ -118,10 +118,12 @@ export interface LeaseView {
   }
   /** When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be. */
   destroyedAt?: string
-  /** For a live lease that a hold protects from deletion. A coordinator sets it only in a list. */
+  /** For a live lease that a hold or freeze protects from deletion beyond its TTL. */
   held?: boolean
   /** The type that the machine has, on a provider with types. */
   machineType?: string
+  /** On Hetzner, the backend's first type if it was not available, and the machine has another. */
+  fallbackFrom?: string
   /** Only in a list with `forecast=true`, for a lease whose machine runs. */
   forecast?: ForecastView
   /** Present only if spot was requested, and the machine is on demand because spot capacity or quota ran out. */

@@ -163,6 +163,10 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
       const command = kind === 'vm' || kind === 'disk' ? kind : `network ${kind}`
       return `az ${command} delete --name ${nativeId} --resource-group '${resourceGroup}' --subscription ${subscription}`
     },
+    manualStart({ nativeId }, given) {
+      const { resourceGroup, subscription } = configOf(given)
+      return `az vm start --name ${nativeId} --resource-group '${resourceGroup}' --subscription ${subscription}`
+    },
     list: (regions, given, context) => listGroup(open(given, context), regions),
 
     refreshAccess: (resource, given, context) => refreshAccess(open(given, context, resource), resource),

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { errorText } from '../../lib/redact.ts'
 import { sshKeyPair } from '../../lib/ssh-key.ts'
 import { labelValue } from '../../model/labels/index.ts'
-import type { MachineSpec, Placement } from '../../model/provision/machine.ts'
+import { fallbackKey, type MachineSpec, type Placement } from '../../model/provision/machine.ts'
 import { withBackendTags } from '../cloud/backend-tags.ts'
 import { hasCode, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { placementsIn } from '../cloud/machines.ts'
@@ -17,9 +17,10 @@ import { describe, locationLabel, nameLabel, nameOf, pathOf, type Action, type I
 
 /** A later type can cost three times as much, so each type is tried in every location first. */
 export const placementsOf = (machine: MachineSpec, config: HetznerConfig): Placement[] =>
-  (machine.type === undefined ? config.types : [machine.type]).flatMap((type) =>
-    placementsIn({ ...machine, type }, { ...config, spot: false }, () => []),
-  )
+  (machine.type === undefined ? config.types : [machine.type]).flatMap((type, at, [first = type]) => {
+    const placements = placementsIn({ ...machine, type }, { ...config, spot: false }, () => [])
+    return at === 0 ? placements : placements.map((one) => ({ ...one, choice: { ...one.choice, [fallbackKey]: first } }))
+  })
 
 export const createServer = async (open: OpenProject, request: CreateRequest, given: CreateContext): Promise<CreateOutcome> => {
   const context = creating(given)

@@ -60,5 +60,5 @@ export const azureDirect = async (w, settings = {}) => {
   expect(await cli(addBackend('azure', { ...w.settings, ...settings, subscription, credential: 'cli' }))).toMatchObject({
     status: 0,
   })
-  return cli
+  return Object.assign(cli, { data: root })
 }
