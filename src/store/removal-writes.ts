@@ -236,11 +236,14 @@ export const markPolled = (tx: Tx, row: RemovalRow, afterMs: number): Promise<vo
 export const markPostponed = (tx: Tx, row: RemovalRow, error: string, until: number): Promise<void> =>
   set(tx, row, { ...unlocked(until), ...notFailing, first_failed_at: null, retry_at: until, error, held_by: null })
 
+/** The last try has not failed, so a direct command keeps waiting. The count of earlier failures stays. */
 export const markQuickRetry = (tx: Tx, row: RemovalRow, error: string, afterMs: number): Promise<void> =>
   set(tx, row, {
     ...unlocked(tx.now + afterMs),
     state: 'removing',
     tries: row.tries + 1,
+    failed_at: null,
+    refusal: null,
     error,
     retry_at: tx.now + afterMs,
     accepted_at: null,
