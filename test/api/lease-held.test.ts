@@ -17,7 +17,7 @@ eachStore('the field held', (openStore) => {
     ['a hold that ends first', hold(600), undefined, 'active, held'],
     ['a freeze', () => ['/v1/freezes', { reason: 'incident' }], true, 'active, frozen'],
   ])('under %s', async (_, request, held, text) => {
-    const { id } = await bench.lease({ ttlSeconds: 3600 })
+    const { id } = (await bench.lease({ ttlSeconds: 3600 })).lease
     const heartbeat = async () => (await bench.call('POST', `/v1/leases/${id}/heartbeat`, {})).body.lease
     expect((await heartbeat()).held).toBeUndefined()
     expect((await bench.call('POST', ...request(id))).status).toBeLessThan(300)

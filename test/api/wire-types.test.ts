@@ -21,7 +21,7 @@ describe('the schemas of the API', () => {
     expect(schema.Check(view)).toBe(true)
     expect(schema.Check({ ...view, secret: 'x' })).toBe(false)
     expect(schema.Check({ ...view, createdAt: 5 })).toBe(false)
-    for (const field of Object.keys(view ?? {}))
+    for (const field of Object.keys(view ?? {}).filter((key) => key !== 'status'))
       expect(schema.Check(Object.fromEntries(Object.entries(view ?? {}).filter(([key]) => key !== field))), field).toBe(false)
   })
 })

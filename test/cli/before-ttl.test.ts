@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { isHeld } from '../../src/leasing/explanation.ts'
 import { losesFilesAtTtl } from '../../src/leasing/run/before-ttl.ts'
 import { collectionTime } from '../../src/model/lease/collection.ts'
 import { scratchFolder } from '../support/git.ts'
@@ -69,4 +70,13 @@ it.each([
   ['process', 'true', false],
 ])('in direct mode, the TTL of a %s box with CI=%s loses its files: %s', (provider, CI, loses) => {
   expect(losesFilesAtTtl({ lease: { provider }, holder: { direct: {}, environment: { CI } } })).toBe(loses)
+})
+
+it.each([
+  [{ kind: 'sign', until: null }, true],
+  [{ kind: 'hold', until: new Date(minutes(61)).toISOString() }, true],
+  [{ kind: 'hold', until: new Date(minutes(59)).toISOString() }, false],
+])('%j keeps a box beyond a TTL of an hour: %s', async (block, keeps) => {
+  const client = { get: async () => ({ explanation: { heldBack: [block] } }) }
+  expect(await isHeld({ client }, 'lh_0123456789ab', minutes(60))).toBe(keeps)
 })

@@ -6,6 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { awsCli, newAwsAccount, withAws } from '../support/aws/suite.ts'
 import { ageLeases } from '../support/databases.ts'
 import { addBackend } from '../support/guest/cloud.ts'
+import { refusal } from '../support/hetzner/fake.ts'
 import { startHetzner } from '../support/hetzner/server.ts'
 import { sandbox } from './run-cli.ts'
 
@@ -36,6 +37,19 @@ it('says until when an unguarded box has its results, and writes its labels twic
   expect(cloud.calls.filter(({ method }) => method === 'PUT').map(({ body }) => body.labels.state)).toEqual(['running', 'ready'])
 })
 
+it('names the TTL when logs cannot enter an expired machine whose deletion is unfinished', async () => {
+  const cloud = await startHetzner()
+  onTestFinished(() => cloud.stop())
+  const run = world(cloud.env, async () => ({ why: 'no answer', retry: true }))
+  await run(addBackend('hetzner', cloud.settings))
+  await run('warmup --provider hetzner --slug job --ttl 10m')
+  using database = new DatabaseSync(join(run.data, 'direct/leasehold.db'))
+  database.exec('update clock set offset_ms = offset_ms + 900000')
+  cloud.inject(({ method }) => method === 'DELETE' && refusal(403, 'forbidden'))
+  await run('cleanup --wait-timeout 1s')
+  expect((await run('logs job')).err).toMatch(/cannot enter the box .* reached its TTL/)
+})
+
 it('says what to use on macOS, where the default provider does not work', async () => {
   const { platform } = process
   Object.defineProperty(process, 'platform', { value: 'darwin' })
@@ -59,6 +73,32 @@ it('points to WSL on Windows, where only the help works', async () => {
 })
 
 withAws('aws', () => {
+  it("gives the guard's time after the login has expired, and blocks only Leasehold's own deletion", async () => {
+    const proxy = await newAwsAccount()
+    onTestFinished(() => proxy.stop())
+    const run = world(proxy.env)
+    await run(addBackend('aws', { batchMilliseconds: 0 }))
+    const { expiresAt } = JSON.parse((await run('warmup --provider aws --slug job --json')).out)
+    proxy.refuse(/./, 'ExpiredToken', { status: 403 })
+    for (const command of ['explain', 'status']) {
+      const { summary, ends } = JSON.parse((await run(`${command} job --json`)).out).forecast
+      expect(summary.join(' ')).toMatch(/account is out of reach.*by its guard at /)
+      expect(ends.filter(({ earliest }) => earliest !== null).map(({ by }) => by)).toEqual(['guard'])
+      expect(Math.abs(Date.parse(ends[0].earliest) - Date.parse(expiresAt))).toBeLessThanOrEqual(1000)
+    }
+  })
+
+  it('advises removing a denied region that stops an adoption', async () => {
+    const proxy = await newAwsAccount()
+    onTestFinished(() => proxy.stop())
+    const [creator, runner] = [world(proxy.env), world(proxy.env)]
+    for (const run of [creator, runner]) await run(addBackend('aws', { batchMilliseconds: 0, regions: 'us-east-1,eu-west-1' }))
+    const { id } = JSON.parse((await creator('warmup --provider aws --json')).out)
+    proxy.refuse(/^Describe/, 'UnauthorizedOperation', { status: 403, when: ({ region }) => region === 'eu-west-1' })
+    const { err } = await runner(`admin claims adopt ${id} --provider aws --yes`)
+    expect([err.includes('--set regions='), err.includes('Use --provider')]).toEqual([true, false])
+  })
+
   it('stops waiting for SSH once the instance is terminated, and verifies its deletion', async () => {
     const proxy = await newAwsAccount()
     onTestFinished(() => proxy.stop())
