@@ -34,7 +34,7 @@ eachStore('interference with a removal', (open) => {
   it('a lone machine is not deleted while a disk attached after binding would be deleted with it', async () => {
     const one = await world({ group: 'machine' })
     const lease = await one.lease()
-    one.hooks.remove = async () => ({ kind: 'retryLater', why: 'busy', afterSeconds: null })
+    one.hooks.remove = async () => ({ kind: 'unknown', error: 'busy' })
     await release(one, lease)
     await removalWhen(one, 'it was asked for once', (row) => row.failures === 1 && row.lock_owner === null)
     one.hooks.remove = undefined

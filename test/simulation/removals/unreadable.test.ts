@@ -17,7 +17,7 @@ eachStore('the record of a removal', (open) => {
     const one = await cases.open(await open())
     const { cloudID } = await one.orphan()
     await one.sweep()
-    one.hooks.remove = async () => ({ kind: 'retryLater', why: 'busy', afterSeconds: null })
+    one.hooks.remove = async () => ({ kind: 'unknown', error: 'busy' })
     await one.sweep(graceSeconds + 60)
     await eventually(one.engine, 'it is tried', async () => {
       const [row] = await removals(one)
