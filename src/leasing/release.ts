@@ -74,7 +74,9 @@ const awaitDeletion = async (holder: Holder, before: LeaseView, released: LeaseV
   if (held) return { code: 'blocked', lease }
   if (over) return { code: lease.cleanup.state === 'closed' ? 'closed' : 'needs_review', lease }
   const why = lease.cleanup.error ?? (signal?.aborted ? 'the wait was interrupted' : `timed out after ${limitMs / 1000} s`)
-  const isFailure = lease.cleanup.accountUnreachable ?? (holder.direct ? hasFailed(lease) : lease.cleanup.state === 'failed')
+  // Without a coordinator, the retry of a busy box may never come.
+  const wasRefused = hasFailed(lease) || (lease.cleanup.state === 'removing' && lease.cleanup.retryAt !== null)
+  const isFailure = lease.cleanup.accountUnreachable ?? (holder.direct ? wasRefused : lease.cleanup.state === 'failed')
   return { code: isFailure ? 'failed' : 'unverified', lease, why }
 }
 

@@ -158,6 +158,13 @@ it.each([
   expect([deletes(), fake.servers.size]).toEqual(status === 0 ? [3, 0] : [14, 1])
 })
 
+it.each(['--no-wait', '--wait-timeout 5s'])('a direct stop %s of a locked server fails, because nothing may retry it', async (flags) => {
+  await setUp('direct')
+  await warmup()
+  cloud.inject(({ method }) => method === 'DELETE' && refusal(423, 'locked'))
+  expect(await cli(`stop ${id} ${flags}`)).toMatchObject({ status: 7, err: expect.stringContaining('asked to retry later') })
+})
+
 it('retries a locked server also after an earlier stop has failed', async () => {
   await setUp('direct')
   await warmup()
