@@ -371,7 +371,9 @@ withDocker("a work tree's box", () =>
       /** The lines that must be in the box, the checkout or `replaced`. A `row` is in a file, and `output` is unread. */
       let owed = []
       let box = null
-      const discard = (kind) => (owed = owed.filter((line) => !line.startsWith(kind)))
+      const discard = (kind) => {
+        owed = owed.filter((line) => !line.startsWith(kind))
+      }
       const read = async () => {
         await ok('logs .')
         discard('output')

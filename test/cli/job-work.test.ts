@@ -183,7 +183,7 @@ const playsOnDocker = (open) => {
   })
 }
 
-describe.each(rowsOfTier(modes))('in %s mode', (mode) =>
+describe.each(rowsOfTier(modes))('in %s mode', (mode) => {
   withDocker('a job in a Docker box', () => {
     playsDays(() => openWorkTree(mode))
     playsOnDocker(() => openWorkTree(mode))
@@ -203,10 +203,10 @@ describe.each(rowsOfTier(modes))('in %s mode', (mode) =>
       home('git checkout -q other')
       expect(await stop()).toEqual(['changed/made:made'])
     })
-  }),
-)
+  })
+})
 
-describe.runIf(hasSshd && tier === 'release')('a job in an SSH box', () =>
+describe.runIf(hasSshd && tier === 'release')('a job in an SSH box', () => {
   playsDays(async () => {
     const world = await openWorld('direct', onSshd())
     const { root, inProcess, json } = world
@@ -217,9 +217,9 @@ describe.runIf(hasSshd && tier === 'release')('a job in an SSH box', () =>
     })
     sh(root, `git init -qb main a; cd a; echo sent > code; printf 'sync: true\\nreuse: true\\n' > .leasehold.yml`)
     const cli = (line, from = 'a', env = {}) => {
-      const [words, script] = line.split(' -- ')
+      const [words, script] = line.replace(/^run/, 'run --trust').split(' -- ')
       return inProcess.cli([...words.split(' '), ...(script ? ['--', 'sh', '-c', script] : [])], { cwd: join(root, from), env })
     }
     return { root, cli }
-  }),
-)
+  })
+})

@@ -62,7 +62,7 @@ it.each([
   ['.npmrc', 'registry=https://example.test\n//example.test/:_authToken=abc123\n'],
   ['app/.npmrc', '\uFEFF_auth = "abc123"\r\n'],
   ['.npmrc', Buffer.from('\uFEFF//example.test/:_password=abc123\r\n', 'utf16le')],
-  ['deploy.pem', `${publicPem}${privateKey.export({ type: 'pkcs8', format: 'pem' })}`],
+  ['deploy.pem', [publicPem, privateKey.export({ type: 'pkcs8', format: 'pem' })].join('')],
   ['app/tls.key', privateKey.export({ type: 'sec1', format: 'pem' })],
 ])('refuses %s for its content, unless it is tracked or the box is local', async (path, content) => {
   writeFileSync(join(home, path), content)
