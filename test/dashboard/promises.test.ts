@@ -6,6 +6,7 @@ import { addForgotten, dashboardSettings, populate, prepare } from '../../script
 import { mute } from '../../scripts/demo/screen.ts'
 import { makeStage } from '../../scripts/demo/stage.ts'
 import { executable } from '../support/coordinator.ts'
+import { makeRepository } from '../support/git.ts'
 import { patience, until } from '../support/until.ts'
 import { browserSuite, checkDialog, useBrowser } from './browser.ts'
 
@@ -207,5 +208,14 @@ browserSuite('the dashboard', () => {
     await visit(page, `resources/${encodeURIComponent(target)}`)
     await shows('Already deleted', 'release-pruned')
     expect(await page.getByRole('button', { name: 'Hold' }).count()).toBe(0)
+  })
+
+  it('says that a dropped service stays without pruneResources, and offers no apply for it', slow, async () => {
+    makeRepository(join(stage.folder, 'shop')).commit({ 'storefront.yml': 'services:\n  web: { image: "nginx:1.27" }\n' })
+    await stage.run('swarm', 'apply', 'shop')
+    const { page, shows } = await signIn('applications/shop')
+    await shows('it stays, and only prune with syncPolicy.pruneResources deletes it', 'undeclared')
+    await page.getByRole('row', { name: /storefront_cache storefront .*undeclared/i }).waitFor()
+    expect(await page.getByRole('button', { name: 'Apply' }).count()).toBe(0)
   })
 })

@@ -45,7 +45,9 @@ export const discardNow = async ({ engine: { context } }, key, actor = root) => 
 /** Runs a manual engine until a command that waits for it, such as `sweep`, has ended. */
 export const whileDraining = async (e, running) => {
   let hasEnded = false
-  const ended = running.finally(() => (hasEnded = true))
+  const ended = running.finally(() => {
+    hasEnded = true
+  })
   await until(async () => {
     await drain(e.engine)
     return hasEnded

@@ -3,6 +3,7 @@ import type { ComponentChildren, JSX } from 'preact'
 import type { FindingView, FreezeView, HoldView, LeaseView, PlanView } from '../../src/model/wire/index.ts'
 import { discardRefusal } from '../../src/model/keeping/discard-refusal.ts'
 import type { KeepingView } from '../../src/model/wire/keeping.ts'
+import type { PruneSweepView } from '../../src/model/wire/prune.ts'
 import { isDeletedByPlan } from '../../src/model/status/plan.ts'
 import { AfterAction } from './after-action.tsx'
 import { at, call, useData, viewer } from './api.ts'
@@ -125,8 +126,13 @@ export const Dismiss = ({ finding }: { finding: FindingView }): JSX.Element => (
   />
 )
 
-/** A Swarm's plan is stored under its controller and cluster id, which no other page shows. */
-export const plannerText = ({ provider, backend }: PlanView): string => (provider === 'swarm' ? 'a Swarm' : backend)
+/** A Swarm's plan is stored under its cluster id, and the other pages use its name. */
+export const Planner = ({ provider, backend, scope }: PlanView): JSX.Element => {
+  const sweeps = useData<{ status: { sweeps: PruneSweepView[] } }>(provider === 'swarm' ? '/prune/status' : null, 'once').data?.status
+    .sweeps
+  const own = sweeps?.find(({ clusterId }) => scope === `swarm:${clusterId}`)
+  return <>{own ? `Swarm ${own.swarm || 'default'}` : backend}</>
+}
 
 /** What an approval would delete, such as `2 machines`. */
 export const pendingText = (plan: PlanView): string => {

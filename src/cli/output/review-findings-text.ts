@@ -4,8 +4,7 @@ import type { FindingView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Client } from '../support/http.ts'
 import { deletesOrphans } from '../../model/settings/sweep.ts'
-import { reviewCount } from '../../model/status/sweep.ts'
-import { dismissedCount } from './sweep-text.ts'
+import { dismissedCount, reviewCount } from '../../model/status/sweep.ts'
 import { relative } from './text.ts'
 
 const most = 500

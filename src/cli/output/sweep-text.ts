@@ -5,34 +5,13 @@ import { triggersText } from '../../model/sweep/index.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import { untrackedReason } from '../../model/sweep/untracked-text.ts'
 import { deletesOrphans } from '../../model/settings/sweep.ts'
-import { groupsForReview, sweepStatus } from '../../model/status/sweep.ts'
+import { sweepStatus } from '../../model/status/sweep.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { FindingView, SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import { paint, printable, relative, type Style } from './text.ts'
 
 export const outcomeStyle = (outcome: string): Style => (outcome === 'clean' ? 'green' : outcome === 'failed' ? 'red' : 'yellow')
-
-/**
- * Of the groups that `reviewCount` counts, those whose finding is dismissed.
- * @param seenBy the sweep that recorded the findings; a dry run records none
- */
-export const dismissedCount = (sweep: SweepView, findings: readonly FindingView[], seenBy: SweepView = sweep): number => {
-  const { project, backend, startedAt, endedAt } = seenBy
-  if (startedAt === null || endedAt === null) return 0
-  const dismissed = findings.filter(
-    (one) =>
-      one.review?.action === 'dismiss' &&
-      one.project === project &&
-      one.backend === backend &&
-      one.firstSeenAt <= endedAt &&
-      one.lastSeenAt >= startedAt,
-  )
-  return groupsForReview(sweep).reduce(
-    (sum, [reason, count]) => sum + Math.min(count, dismissed.filter((one) => one.reason === reason).length),
-    0,
-  )
-}
 
 const reasonText = (code: string): string =>
   Object.hasOwn(verdictReasons, code) ? verdictReasons[code as keyof typeof verdictReasons].text : ''

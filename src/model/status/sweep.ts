@@ -1,13 +1,13 @@
 /** The status of a sweep: its outcome, and what it found. */
 import { counted } from '../../lib/counted.ts'
 import { dispositionOf } from '../reports/disposition.ts'
-import type { ShownStatus, SweepView } from '../wire/index.ts'
+import type { FindingView, ShownStatus, SweepView } from '../wire/index.ts'
 
 const orphanCount = ({ verdicts }: SweepView): number =>
   Object.entries(verdicts).reduce((sum, [reason, count]) => (reason.startsWith('orphan.') ? sum + count : sum), 0)
 
 /** The report of an older version has only the reasons, so it counts every group that may need review. */
-export const groupsForReview = ({ forReview, verdicts, mode }: SweepView): [reason: string, count: number][] => {
+const groupsForReview = ({ forReview, verdicts, mode }: SweepView): [reason: string, count: number][] => {
   const mayNeedReview = (reason: string): boolean =>
     !reason.startsWith('orphan.') &&
     dispositionOf({ kind: 'group', verdict: { reason, until: null }, mode: mode ?? 'off', firstSeenAt: 0 }) === 'review'
@@ -15,6 +15,27 @@ export const groupsForReview = ({ forReview, verdicts, mode }: SweepView): [reas
 }
 
 export const reviewCount = (sweep: SweepView): number => groupsForReview(sweep).reduce((sum, [, count]) => sum + count, 0)
+
+/**
+ * Of the groups that `reviewCount` counts, those whose finding is dismissed.
+ * @param seenBy the sweep that recorded the findings; a dry run records none
+ */
+export const dismissedCount = (sweep: SweepView, findings: readonly FindingView[], seenBy: SweepView = sweep): number => {
+  const { project, backend, startedAt, endedAt } = seenBy
+  if (startedAt === null || endedAt === null) return 0
+  const dismissed = findings.filter(
+    (one) =>
+      one.review?.action === 'dismiss' &&
+      one.project === project &&
+      one.backend === backend &&
+      one.firstSeenAt <= endedAt &&
+      one.lastSeenAt >= startedAt,
+  )
+  return groupsForReview(sweep).reduce(
+    (sum, [reason, count]) => sum + Math.min(count, dismissed.filter((one) => one.reason === reason).length),
+    0,
+  )
+}
 
 /** The stored outcome `clean` only means that the sweep need not be repeated soon, so it is shown only if nothing was found either. */
 export const sweepStatus = (sweep: SweepView, needsReview = false, dismissed = 0): ShownStatus => {

@@ -6,7 +6,7 @@ import { driftOfAll, syncOf, type Drift, type Health, type Note, type Sync } fro
 import { nameIn } from '../../model/prune/diff/observed.ts'
 import { networksToCreate } from '../../model/prune/diff/plan.ts'
 import { applicationPlanHash } from '../../model/prune/diff/plan-hash.ts'
-import { planText } from '../../model/prune/diff/plan-text.ts'
+import { planText, pruneHint } from '../../model/prune/diff/plan-text.ts'
 import type { OldVolumes } from '../../model/prune/diff/volumes.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import { faultLine } from '../../model/prune/fault.ts'
@@ -300,14 +300,10 @@ export const releasePlanView = (part: PlannedPart): ReleasePlanView => {
     wave: entry.wave,
     uid: planned.uid,
     action: actionOf(part),
-    entries: planned.plan.entries.map(({ kind, name, action, changes, why, restarts = false }) => ({
-      kind,
-      name,
-      action,
-      changes,
-      why,
-      restarts,
-    })),
+    entries: planned.plan.entries.map((one) => {
+      const { kind, name, action, changes, why, restarts = false } = one
+      return { kind, name, action, changes, why: why && why + pruneHint(one, part.pruneResources === true), restarts }
+    }),
     missing: planned.plan.missing,
     unknown: planned.plan.unknown,
     notes,

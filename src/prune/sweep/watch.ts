@@ -132,6 +132,7 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
     why: `Deletes ${deletedBy(unit).join(', ')}, because ${ruleTexts[unit.rule]}.${unit.needsPerson === null ? '' : ` Needs approval: ${unit.needsPerson}.`}`,
     proof: [...unit.proof, ...unit.notes],
   }))
+  const freesItself = waiting.freesItself && waiting.entries.every(({ unit }) => unit.needsPerson === null)
   await writeShownPlan(tx, backend, { id, scope, oursInScope, why, madeBy: systemActor }, entries)
   await reportFinding(tx, {
     code: 'plan-waiting',
@@ -139,7 +140,7 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
     scope,
     target: { type: 'controller', id: backend.name, name: sweep.controllerId },
     message: `${why}; review it with "leasehold plans ${shortPlanId(id)}", then approve it with "${approveCommand(id)} --reason TEXT"`,
-    evidence: { plan: id, targets: entries.map(({ target }) => target) },
+    evidence: { plan: id, targets: entries.map(({ target }) => target), ...(freesItself && { freesItself }) },
     fingerprint: JSON.stringify({ plan: id }),
   })
 }

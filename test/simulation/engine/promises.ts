@@ -111,7 +111,9 @@ export const checkPromises = async (stage) => {
   // No pipeline may act between an action and the forecast after it.
   crew.end()
   let hasEnded = false
-  const previews = checkPreviews(stage, context).finally(() => (hasEnded = true))
+  const previews = checkPreviews(stage, context).finally(() => {
+    hasEnded = true
+  })
   while (!hasEnded) await stage.drain()
   await previews
 }

@@ -10,10 +10,18 @@ import { sentence } from '../format.ts'
 import { link, releaseKey } from '../route.ts'
 import { Badge, Card, Empty, Load, Notice, Status, Table, Time } from '../ui.tsx'
 
-export const Services = ({ services }: ApplicationView['rollout']): JSX.Element => (
+type ServiceRow = Partial<Omit<ApplicationView['rollout']['services'][number], 'state'>> & { state: string }
+
+/** Git no longer declares these, but they still exist. */
+const undeclaredServices = ({ releases }: ApplicationView): ServiceRow[] =>
+  releases.flatMap(({ release, orphaned }) =>
+    orphaned.flatMap(({ kind, name }) => (kind === 'service' ? [{ service: name, release, state: 'undeclared' }] : [])),
+  )
+
+export const Services = (application: ApplicationView): JSX.Element => (
   <Card title="Services">
-    <Table
-      rows={services}
+    <Table<ServiceRow>
+      rows={[...application.rollout.services, ...undeclaredServices(application)]}
       columns={{
         Service: ({ service }) => service,
         Release: ({ release }) => release,

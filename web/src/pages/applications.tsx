@@ -69,17 +69,20 @@ const ApplyNotice = ({ request, ended, sync, drift }: ApplicationView): JSX.Elem
 
 export const Application = ({ name }: { name: string }): JSX.Element => {
   const diff = useData<{ diff: DiffView }>(at`/prune/applications/${name}/diff`)
+  // An apply deletes nothing, so it cannot repair a drift that consists of undeclared objects.
+  const entries = diff.data?.diff.releases?.flatMap((release) => release.entries).filter(({ action }) => action !== 'unchanged') ?? []
+  const isOnlyUndeclared = entries.length > 0 && entries.every(({ action }) => action === 'delete')
   return (
     <LoadPage back={back} from={useData<{ application: ApplicationView }>(at`/prune/applications/${name}`)}>
       {({
         application,
-        application: { rollout, request, ended, drift, source, commit, error, policy, releases, swarm, sync, health, syncedAt },
+        application: { request, ended, drift, source, commit, error, policy, releases, swarm, sync, health, syncedAt },
       }) => (
         <Page
           title={name}
           badge={sync}
           back={back}
-          actions={!request && (sync !== 'synced' || drift === 'detected') && <Apply name={name} />}
+          actions={!request && (sync !== 'synced' || (drift === 'detected' && !isOnlyUndeclared)) && <Apply name={name} />}
         >
           <ApplyNotice {...application} />
           {error && (
@@ -109,7 +112,7 @@ export const Application = ({ name }: { name: string }): JSX.Element => {
               }}
             />
           </Card>
-          <Services {...rollout} />
+          <Services {...application} />
           <Pruning of={application} />
           <Card title="Releases">
             <Table

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import type { PlannedRemoval, PlanView } from '../../../src/model/wire/index.ts'
-import { PlanActions, plannerText } from '../action.tsx'
+import { PlanActions, Planner } from '../action.tsx'
 import { BlocksOf } from '../alerts.tsx'
 import { at, useData } from '../api.ts'
 import { readable, sentence, shortPlanId, words } from '../format.ts'
@@ -84,7 +84,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
       <Card title="Details">
         <Fields
           of={{
-            Backend: plannerText(plan),
+            Backend: <Planner {...plan} />,
             Account: <code>{plan.scope}</code>,
             Created: <Time at={plan.madeAt} />,
             'Created by': plan.madeByName ?? plan.madeBy,

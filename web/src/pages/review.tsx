@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { findingCodes } from '../../../src/model/codes.ts'
 import type { FindingView, HoldView, PlanView } from '../../../src/model/wire/index.ts'
 import type { RemovalView } from '../../../src/model/wire/removals.ts'
-import { Freeze, LiftHold, pendingText, plannerText } from '../action.tsx'
+import { Freeze, LiftHold, pendingText, Planner } from '../action.tsx'
 import { BlocksOf } from '../alerts.tsx'
 import { useData, withQuery, type Query } from '../api.ts'
 import { Hourly, hourlySums } from '../cost.tsx'
@@ -154,7 +154,11 @@ const Everything = (): JSX.Element => {
               rows={data.plans}
               columns={{
                 Plan: ({ id }) => <a href={link('plans', id)}>{shortPlanId(id)}</a>,
-                Deletes: (plan) => sentence(`${pendingText(plan)} on ${plannerText(plan)}`),
+                Deletes: (plan) => (
+                  <>
+                    {sentence(pendingText(plan))} on <Planner {...plan} />
+                  </>
+                ),
                 State: StatusCell,
                 Why: ({ why }) => why && sentence(why),
                 Since: ({ madeAt }) => <Time at={madeAt} />,

@@ -17,6 +17,8 @@ import { reportOfRow, reportView, orphanView, pendingView, sweepRowView } from '
 import { planById } from '../../../store/plans.ts'
 import { withTargetForecasts } from '../../explain/list-forecasts.ts'
 import { orphanBackstops } from '../../explain/orphan-backstops.ts'
+import { dismissedCount, reviewCount, sweepStatus } from '../../../model/status/sweep.ts'
+import { listFindings as listFindingViews } from './findings.ts'
 
 const pollMs = 500
 const dryRunsAtOnce = 4
@@ -189,6 +191,13 @@ const providersOf = async (session: Session, rows: readonly SweepRow[]): Promise
   return (row) => known.get(`${row.project}/${row.backend}`) ?? null
 }
 
+/** A group whose finding was dismissed no longer needs review. */
+const withDismissed = async (context: EngineContext, actor: Actor, sweeps: SweepView[]): Promise<SweepView[]> => {
+  if (sweeps.every((sweep) => reviewCount(sweep) === 0)) return sweeps
+  const findings = await listFindingViews(context, actor, { state: 'resolved', limit: 500 })
+  return sweeps.map((sweep) => ({ ...sweep, status: sweepStatus(sweep, false, dismissedCount(sweep, findings)) }))
+}
+
 /** Sweep reports, newest first. */
 export const listSweeps = async (
   context: EngineContext,
@@ -196,12 +205,13 @@ export const listSweeps = async (
   input: { project?: string; backend?: string; limit: number },
 ): Promise<SweepView[]> => {
   requireFull(actor)
-  return context.store.read(async (session) => {
+  const sweeps = await context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
     const rows = await list(session, { project, backend: input.backend ?? null, limit: input.limit })
     const providerOf = await providersOf(session, rows)
     return rows.map((row) => sweepRowView(row, providerOf(row)))
   })
+  return withDismissed(context, actor, sweeps)
 }
 
 /** @throws LeaseholdError not_found, also for one of another project */
@@ -220,5 +230,6 @@ export const getSweep = async (context: EngineContext, actor: Actor, id: string)
     const bare = sweepRowView(row, (await providersOf(session, [row]))(row))
     return { view: saved ? { ...bare, savedPlanID: saved.id } : bare, found: report?.found }
   })
-  return found ? { ...view, found: await withTargetForecasts(context, actor, found) } : view
+  const [sweep = view] = await withDismissed(context, actor, [view])
+  return found ? { ...sweep, found: await withTargetForecasts(context, actor, found) } : sweep
 }

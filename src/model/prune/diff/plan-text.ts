@@ -18,9 +18,11 @@ const signs: Readonly<Record<PlanAction, string>> = {
 }
 const order = Object.keys(signs) as PlanAction[]
 
-const pruneHint = ({ name, isAdoptedSecret }: PlanEntry, pruneResources: boolean): string => {
+/** What becomes of an object that git dropped, to follow the entry's `why`. */
+export const pruneHint = ({ name, action, isAdoptedSecret }: PlanEntry, pruneResources: boolean): string => {
+  if (action !== 'delete') return ''
   if (isAdoptedSecret) return `; it was adopted, so prune keeps it: to delete it, run "docker secret rm ${name}"`
-  return pruneResources ? '; prune deletes it' : '; only prune with syncPolicy.pruneResources deletes it'
+  return pruneResources ? '; prune deletes it' : '; it stays, and only prune with syncPolicy.pruneResources deletes it'
 }
 
 /** Ends in a line feed. Unchanged objects are only counted. `delete` is shown as undeclared, because a sync never deletes. */
@@ -39,6 +41,6 @@ export const planText = (plan: ReleasePlan, { pruneResources = false } = {}): st
 export const changeLine = ({ field, from, to }: Change): string => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`
 
 const entryLines = (one: PlanEntry, pruneResources: boolean): string[] => [
-  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.restarts ? ' (restarts)' : ''}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint(one, pruneResources) : ''}`,
+  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.restarts ? ' (restarts)' : ''}${one.why === null ? '' : `: ${one.why}`}${pruneHint(one, pruneResources)}`,
   ...one.changes.filter(({ field }) => field !== `Labels.${encryptedLabel}`).map(changeLine),
 ]
