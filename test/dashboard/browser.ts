@@ -55,6 +55,7 @@ export const checkLooks = async (page, name) => {
   const raw =
     /\d{4}-\d\d-\d\d[T ]\d\d:.{0,12}|\b\d{3,} s\b|[iI]nFlight|scope \*|\b[A-Z][a-z]_[0-9a-f]{6}|\b(?:tracked|held|orphan|protected|foreign|contradiction|lease|removal)\.[a-z-]+/g
   const found = ((await page.locator('body').innerText()).match(raw) ?? []).map((text) => `raw value ${text}`)
+  if ((await page.locator('dialog[open]').count()) > 0) found.push(...(await checkDialog(page)))
   for (const width of widths) {
     await page.setViewportSize({ width, height: 800 })
     if (await page.evaluate(overflows)) found.push(`${width} px: content is wider than its box`)

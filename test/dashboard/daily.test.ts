@@ -64,7 +64,7 @@ browserSuite('daily work in the dashboard', () => {
     await bench.call('POST', '/v1/holds', { targetType: 'lease', targetID: id, reason: 'debugging' })
     const page = await pageOf(operator, 'leases')
     await page.getByLabel('Select wanted').check()
-    await confirm(page, 'Stop 1 lease', (dialog) => dialog.getByText(/keeps running, blocked by hold.*debugging/).waitFor())
+    await confirm(page, 'Stop 1 lease', (dialog) => dialog.getByText(/Will not be deleted until.*Blocked by: hold.*debugging/).waitFor())
     await page.getByRole('row', { name: /wanted lh_\w+ released, held .*Not scheduled.*blocked by: hold/ }).waitFor()
     expect(await page.getByRole('link', { name: 'wanted' }).count()).toBe(1)
   })

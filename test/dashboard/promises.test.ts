@@ -207,7 +207,7 @@ browserSuite('the dashboard', () => {
     await until(async () => (await list(`explain/${encodeURIComponent(target)}`)).verdict === 'gone', 'the release is pruned')
     await visit(page, `resources/${encodeURIComponent(target)}`)
     await shows('Already deleted', 'release-pruned')
-    expect(await page.getByRole('button', { name: 'Hold' }).count()).toBe(0)
+    expect(await page.getByRole('button', { name: /^Hold/ }).count()).toBe(0)
   })
 
   it('says that a dropped service stays without pruneResources, and offers no apply for it', slow, async () => {

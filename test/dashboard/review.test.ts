@@ -194,10 +194,10 @@ browserSuite('the dashboard', () => {
         .first()
         .waitFor()
       const cell = page.getByRole('row', { name: /migration-check/ }).locator('[data-label=Deletion]')
-      return (await cell.innerText()).replace(/^in .*/, 'in')
+      return (await cell.innerText()).replace(/^in .*/, 'in').replace(/ at .*/, '')
     }
     const shown = [await deletions(''), await deletions('review'), await deletions('machines?kind=orphan')]
-    expect(shown).toEqual(Array(3).fill('in\nby its backstop\notherwise blocked by: approval'))
+    expect(shown).toEqual(Array(3).fill('in\nits backstop destroys it\notherwise blocked by: approval'))
 
     await stage.ask('/v1/freezes', { reason: 'outage' })
     await go(page, '')
@@ -238,7 +238,7 @@ browserSuite('the dashboard', () => {
     await confirm(page, 'Approve, delete 2 machines', 'both are leaks')
     await go(page, orphan)
     const receipt = page.locator('section', { has: page.getByRole('heading', { name: 'Receipt' }) })
-    await receipt.getByText('deleted', { exact: true }).waitFor()
+    await receipt.getByText('Deleted by Leasehold.').waitFor()
     expect(await receipt.textContent()).toContain('both are leaks')
     expect(await checkLooks(page, 'receipt')).toEqual([])
   })

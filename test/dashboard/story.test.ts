@@ -97,7 +97,15 @@ browserSuite('the dashboard and the command line', () => {
     const { out } = await stage.run('plans', id)
     await visit(page, `plans/${id}`)
     const cells = await page.locator('[data-label=Deletion]').allInnerTexts()
-    const shown: string[] = [await page.locator('h1 .badge').textContent(), ...cells.map((text) => text.trim().replace(/\s*\n\s*/, ', '))]
+    const shown: string[] = [
+      await page.locator('h1 .badge').textContent(),
+      ...cells.map((text) =>
+        text
+          .replace(/\n.*its backstop.*/, '')
+          .trim()
+          .replace(/\s*\n\s*/, ', '),
+      ),
+    ]
     expect(shown).toEqual([/^(.*?): \d+ removal/m.exec(out)[1], ...[...out.matchAll(/ {2}\[(.*)\]$/gm)].map(([, text]) => text)])
     return [shown[0], ...shown.slice(1).toSorted()]
   }
@@ -137,8 +145,8 @@ browserSuite('the dashboard and the command line', () => {
   it('says what lifting a hold does to this machine, and offers no renewal of an expired lease', async () => {
     const page = await signIn()
     for (const [slug, buttons, effect, clocks] of [
-      ['overdue', 0, 'it is deleted now', 'Clocks when the lease ended'],
-      ['nightly-load', 2, 'deleted when the lease ends', 'Clocks'],
+      ['overdue', 0, 'Will be deleted at once', 'Clocks when the lease ended'],
+      ['nightly-load', 2, 'deleted when the lease expires', 'Clocks'],
     ]) {
       await visit(page, `leases/${slug}`)
       expect(await page.getByRole('heading', { name: /^Clocks/ }).textContent()).toBe(clocks)

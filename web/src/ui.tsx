@@ -49,7 +49,7 @@ export const Badge = ({ text }: { text: string }): JSX.Element => (
 export const Status = ({ of }: { of: ShownStatus | undefined }): JSX.Element | null =>
   of ? <span class={`badge ${of.tone}`}>{of.text}</span> : null
 
-export const StatusCell = ({ status }: { status?: ShownStatus }): JSX.Element => (
+export const StatusCell = ({ status }: { status?: ShownStatus | undefined }): JSX.Element => (
   <>
     <Status of={status} />
     {status?.why && <small class="muted">{readable(status.why)}</small>}

@@ -17,8 +17,14 @@ export const explainUndeclared = async (session: Session, plain: Explained, row:
   const removals = await pruneRemovalsOfReleases(session, [unit.release])
   const removal = removals.findLast(({ body, state }) => body.finding === row.id && state !== 'withdrawn')
   if (row.state === 'resolved' && removal === undefined) return null
+  // The release itself stays if only objects were dropped from it.
+  if (removal?.state === 'gone' && unit.rule === 'undeclared') return null
   if (removal?.state === 'gone') {
-    const end = { verdict: 'gone', reason: null, text: `What git no longer declared of release ${unit.release} was pruned.` }
+    const end = {
+      verdict: 'gone',
+      reason: null,
+      text: `Release ${unit.release} was pruned. This does not cover a later release of that name.`,
+    }
     return { ...plain, ...end, tree: conclusionNode(end, now, plain.tree.children), outlook: deleted(removal.id, removal.endedAt) }
   }
   const names = [unit.release, ...unit.volumeNames, ...unit.objects.flatMap(({ name, id }) => [name, id])]

@@ -305,7 +305,14 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     case 'unknown':
       return { end: { outcome: 'failed', text: unknownText(planned), failed: true }, synced: false }
     case 'changed':
-      return { end: { outcome: 'changed', text: `the plan changed to ${planned.hash}; nothing was applied`, failed: false }, synced: false }
+      return {
+        end: {
+          outcome: 'changed',
+          text: 'git or the Swarm changed after the plan was made, so nothing was applied; plan again',
+          failed: false,
+        },
+        synced: false,
+      }
     case 'starts-empty':
       return { end: { outcome: 'refused', text: unapproved.join('; '), failed: true }, synced: false }
     case 'refused':

@@ -73,7 +73,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
             'Why it may be deleted': (removal) => <Reason removal={removal} />,
             Deletion: (removal) => (
               <>
-                <StatusCell {...removal} />
+                <StatusCell status={removal.status} />
                 {removal.backstop && <small class="muted">{readable(removal.backstop)}</small>}
               </>
             ),
