@@ -272,7 +272,7 @@ export const mutants: readonly Named[] = [
     seed: 16,
     mutant: { provider: (provider) => (provider.rearm ? { ...provider, rearm: async () => {} } : provider) },
   },
-  { breaks: 'approval', who: 'forgets which orphans wait for approval', seed: 1, mutant: leavesOut(/^insert into "approval_waits"/) },
+  { breaks: 'approval', who: 'forgets which orphans wait for approval', seed: 5, mutant: leavesOut(/^insert into "approval_waits"/) },
   {
     breaks: 'preview',
     who: 'previews a lift with the hold still in place',
@@ -282,7 +282,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I4',
     who: 'postpones the backstops of all machines by a year for a hold on one',
-    seed: 1,
+    seed: 3,
     mutant: {
       store: between(
         (query, go) => go(query),
