@@ -183,19 +183,15 @@ eachStore('the short answer', (open) => {
     expect((await ask(w, key)).heldBack).toMatchObject([freeze])
   })
 
-  it('has the steps of a subject without a forecast in a field, and for the CLI of 0.9 in the tree', async () => {
+  it('has the steps of a subject without a forecast in a field', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, long)
     await w.sweep()
     const [ofBackend, ofLease] = [await ask(w, 'default/local'), await ask(w, lease.id)]
-    const stepNodes = ({ tree }) => tree.children.filter(({ source }) => source === 'next')
     const command = 'leasehold sweep'
     expect([ofBackend.forecast, ofBackend.next]).toMatchObject([undefined, [{ command }]])
-    expect(stepNodes(ofBackend)).toMatchObject([{ fact: expect.stringContaining(`${command}  # `) }])
     expect(explanationText(cli, ofBackend, false)).toContain(`:  ${command}\n`)
-    // A coordinator of 0.9 sends no such field.
-    expect(explanationText(cli, { ...ofBackend, next: undefined }, false)).toContain(command)
-    expect([ofLease.next, stepNodes(ofLease)]).toEqual([undefined, []])
+    expect(ofLease.next).toBeUndefined()
   })
 
   it('escapes control characters in names and reasons', async () => {

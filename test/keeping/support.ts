@@ -2,7 +2,6 @@
 import { addHold, discardKept, getKeeping } from '../../src/engine/admin/index.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import { stepText } from '../../src/model/explain/next-step.ts'
 import { drain } from '../support/drain.ts'
 import { root } from '../support/engine.ts'
 import { until } from '../support/until.ts'
@@ -17,7 +16,7 @@ export const retain = (e, { id }) => releaseLease(e.engine.context, root, id, { 
 /** A part of an explanation's forecast: its first sentence, the later ones, or its steps. */
 export const answer = async (e, key, part = 'result') => {
   const { forecast, next } = await explainKey(e.engine.context, root, key, never)
-  if (part === 'next') return (forecast?.next ?? next).map((step) => stepText(step))
+  if (part === 'next') return (forecast?.next ?? next).map(({ command, text }) => (command === null ? text : `${command}  # ${text}`))
   const summary = forecast?.summary ?? []
   return part === 'result' ? summary.slice(0, 1) : summary.slice(1)
 }

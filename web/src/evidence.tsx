@@ -24,14 +24,12 @@ const Facts = ({ nodes }: { nodes: ExplanationNodeView[] }): JSX.Element => (
   </ul>
 )
 
-const answerSources = new Set(['result', 'then', 'next', 'event'])
-
 const Explanation = ({
   explanation: { tree, heldBack, forecast, files, verdict, reason },
 }: {
   explanation: ExplanationView
 }): JSX.Element => {
-  const evidence = tree.children.filter(({ source }) => !answerSources.has(source))
+  const evidence = tree.children.filter(({ source }) => source !== 'event')
   const finding = tree.fact.replace(`${verdict} (${reason}): `, '')
   const [result, ...details] = [...(forecast?.summary ?? []), ...(files ? [files] : []), finding]
   const plan = forecast?.ends.flatMap(({ blockedBy }) => blockedBy).find(({ kind }) => kind === 'approval')?.id

@@ -184,7 +184,7 @@ export const Sweep = component(
     isFrozen: may(flag({ description: 'A freeze blocked its deletions.' })),
     found: may(
       Type.Array(Type.Object({ target: text(), name: text(), reason: text(), forecast: may(ref(Forecast)) }), {
-        description: 'Only when one sweep is read: up to 200 groups that it reported, each with its forecast now.',
+        description: 'Only when one sweep is read: up to 200 groups that it reported, the first 25 with their forecast now.',
       }),
     ),
     savedPlanID: may(text({ description: 'The plan that it saved for approval, or whose approved deletions it started.' })),

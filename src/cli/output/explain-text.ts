@@ -4,12 +4,9 @@ import type { ExplanationNodeView, ExplanationView } from '../../model/wire/inde
 import type { Cli } from '../support/cli.ts'
 import { labelled, printable, readableTimes } from './text.ts'
 
-/** These nodes repeat the answer. Only a coordinator of 0.9 sends `result` and `then`. */
-const isAnswer = ({ source }: ExplanationNodeView): boolean => source === 'result' || source === 'then' || source === 'next'
-
 const evidenceRows = (node: ExplanationNodeView, indent: string): ExplanationNodeView[] => [
   { ...node, fact: `${indent}${node.fact}` },
-  ...node.children.filter((child) => !isAnswer(child)).flatMap((child) => evidenceRows(child, `${indent}  `)),
+  ...node.children.flatMap((child) => evidenceRows(child, `${indent}  `)),
 ]
 
 const mostBlockers = 3

@@ -6,7 +6,7 @@
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { forecastOf } from '../../model/explain/forecast.ts'
 import { type Contents, filesText, forecastView } from '../../model/explain/forecast-text.ts'
-import { changeText, stepText } from '../../model/explain/next-step.ts'
+import { changeText } from '../../model/explain/next-step.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -33,7 +33,7 @@ import { ownerSeenNode } from './coverage.ts'
 import { explainBackend, explainEvent, explainHold, explainSweep } from './records.ts'
 import { blocksOfAttempt, boundAttemptOf, loadScene, type Scene } from './scene.ts'
 import { withSigns, type GroupKey } from './signs.ts'
-import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
+import { conclusionNode, type Conclusion, type Explained } from './types.ts'
 import { isAction, readAfter, type Action } from './after-action.ts'
 
 const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
@@ -48,8 +48,6 @@ export const explanationView = (key: string, explained: Explained, now: number, 
   const future = outlook && { ...forecastOf(outlook), isPreview: isAction(action) }
   const forecast = future && forecastView(future, now)
   const next = forecast?.next ?? explained.next ?? []
-  // The CLI of 0.9 reads the steps of a subject without a forecast from the tree.
-  const stepNodes = forecast ? [] : next.map((one) => node('next', now, stepText(one)))
   const files = future && filesText(future, explained.contents ?? 'files')
   return {
     key,
@@ -62,7 +60,7 @@ export const explanationView = (key: string, explained: Explained, now: number, 
     at: iso(now),
     ...(forecast ? { forecast } : { next: next.map(({ command, text }) => ({ command, text })) }),
     ...(files ? { files } : {}),
-    tree: nodeView({ ...tree, children: [...tree.children, ...stepNodes] }),
+    tree: nodeView(tree),
     heldBack: explained.heldBack.map(({ what, until, kind, holdId }) => ({
       what,
       until: isoOrNull(until),

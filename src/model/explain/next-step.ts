@@ -24,9 +24,6 @@ export const enableDeletion: Step = {
   text: 'restart the coordinator in approve mode, and then approve the deletion',
 }
 
-/** The form in an explanation's tree. */
-export const stepText = ({ command, text }: Step): string => (command === null ? text : `${command}  # ${text}`)
-
 /** For a terminal: the command runs to the end of the line, because an interactive zsh takes a comment for arguments. */
 export const stepLine = ({ command, text }: Step): string =>
   command === null ? text : `${text[0]?.toUpperCase()}${text.slice(1)}:  ${command}`

@@ -197,7 +197,7 @@ export interface SweepView {
   status?: ShownStatus
   /** A freeze blocked its deletions. */
   isFrozen?: boolean
-  /** Only when one sweep is read: up to 200 groups that it reported, each with its forecast now. */
+  /** Only when one sweep is read: up to 200 groups that it reported, the first 25 with their forecast now. */
   found?: { target: string; name: string; reason: string; forecast?: ForecastView }[]
   /** The plan that it saved for approval, or whose approved deletions it started. */
   savedPlanID?: string

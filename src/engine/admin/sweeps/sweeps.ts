@@ -24,6 +24,8 @@ const pollMs = 500
 const dryRunsAtOnce = 4
 /** The most orphans shown with a sweep; `leasehold findings` lists all. */
 const mostOrphans = 200
+/** Each forecast takes about 10 ms in a large account. */
+const mostForecasts = 25
 
 export interface SweepInput {
   project?: string
@@ -231,5 +233,7 @@ export const getSweep = async (context: EngineContext, actor: Actor, id: string)
     return { view: saved ? { ...bare, savedPlanID: saved.id } : bare, found: report?.found }
   })
   const [sweep = view] = await withDismissed(context, actor, [view])
-  return found ? { ...sweep, found: await withTargetForecasts(context, actor, found) } : sweep
+  if (found === undefined) return sweep
+  const first = await withTargetForecasts(context, actor, found.slice(0, mostForecasts))
+  return { ...sweep, found: [...first, ...found.slice(mostForecasts)] }
 }
