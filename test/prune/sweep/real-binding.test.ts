@@ -58,7 +58,7 @@ serviceOr(
       }
     }
 
-    it('keeps its rows through everything but a commit that moves it', long, async () => {
+    it('keeps its rows through everything but an approved move', long, async () => {
       const w = await world('pg')
       const postgres = await loadPostgres(`${w.scratch.folder}/image`, [swarm.node(1).socket, swarm.node(2).socket])
       for (const node of [1, 2]) await swarm.node(node).docker(['tag', postgres.image, 'test-postgres:2'])
@@ -126,7 +126,11 @@ serviceOr(
       expect(await w.volumes([1])).toEqual(['pg_cache'])
 
       await push({ main: { ...db, deploy: { ...quick, ...on(1) } } })
-      await w.polled(async () => (await w.containers(1, 'main')).length === 1, 'the commit has moved it')
+      const { error, planHash } = await w.shown()
+      expect([error, await w.containers(2, 'main')]).toEqual([mentions('would start empty'), [last]])
+      await w.prune().service.apply('pg', { actor: root, approve: planHash })
+      await w.pass()
+      await w.polled(async () => (await w.containers(1, 'main')).length === 1, 'the approved plan has moved it')
     })
 
     it('is bound without a restart after an upgrade from 0.9, which still syncs and prunes', long, async () => {

@@ -126,7 +126,8 @@ serviceOr(
         await w.reverts()
       }
 
-      const crashing = { ...api, command: ['sh', '-c', 'exit 1'] }
+      // Its task never runs, so the update pauses before the second replica.
+      const crashing = { ...api, command: ['/missing'] }
       w.commit({ api: crashing })
       await w.poll()
       expect((await w.inspect('_api')).UpdateStatus.State).toBe('paused')
