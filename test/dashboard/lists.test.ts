@@ -78,6 +78,29 @@ browserSuite('the dashboard', () => {
     await page.getByText(/^web\.yml:1:\d+: /).waitFor()
   })
 
+  it('shows that a plan starts a service empty, and approves it', async () => {
+    const [store, scratch] = [await newStore(), pruneScratch()]
+    await stopClock(store)
+    const mounting = (key) => JSON.stringify({ services: { db: { image: 'db:1', volumes: [`${key}:/data`] } }, volumes: { [key]: {} } })
+    scratch.repository('repo').commit({ 'edge.releases.yaml': releaseFile({ pg: {} }), 'pg.yml': mounting('data') })
+    scratch.appSet({ name: 'edge' })
+    const controller = await pruneController(scratch, store, { swarms: { '': new FakeSwarm().engine } })
+    onTestFinished(async () => (await controller.prune.stop(0), scratch.remove()))
+    const { page } = await signIn(store, { prune: controller.prune })
+    await controller.round()
+    scratch.repository('repo').commit({ 'pg.yml': mounting('fresh') })
+    await controller.later(3_600_000)
+    await page.getByRole('link', { name: 'Applications' }).click()
+    await page.getByRole('link', { name: 'edge', exact: true }).click()
+    await page.getByRole('button', { name: 'Apply' }).click()
+    const dialog = page.getByRole('dialog')
+    await dialog.getByText('loses its volume pg_data').waitFor()
+    await dialog.getByRole('button', { name: 'Apply' }).click()
+    await expect.poll(() => dialog.allInnerTexts()).toEqual([])
+    await controller.round()
+    expect(await controller.shown('edge')).toMatchObject({ sync: 'synced', ended: { outcome: 'applied' } })
+  })
+
   it('loads no more leases than it shows, however many there are', async () => {
     const store = await newStore()
     const { page, responses } = await signIn(store)

@@ -67,6 +67,12 @@ const Preview = ({ name, plan, setPlan }: PreviewProps): JSX.Element => {
             The plan for commit <code>{data.commit.slice(0, 8)}</code>:
           </p>
           <Changes diff={data} />
+          {data.releases
+            .flatMap(({ notes }) => notes)
+            .filter(({ code }) => code === 'warning')
+            .map(({ text }) => (
+              <Notice tone="warn">{sentence(text)}</Notice>
+            ))}
           {data.orphaned.map((release) => (
             <p>Release {release} is no longer declared. A later prune may delete it.</p>
           ))}
