@@ -13,9 +13,8 @@ export const Changes = ({ diff }: { diff: DiffView | ApplicationPlanView }): JSX
     Object: ({ kind, name }) => `${kind} ${name}`,
     Action: ({ action, restarts }) => (
       <>
-        <Badge text={action} />
+        <Badge text={action === 'delete' ? 'undeclared' : action} />
         {restarts && <small class="muted">restarts its tasks</small>}
-        {action === 'delete' && <small class="muted">by a later prune</small>}
       </>
     ),
     Changes: ({ changes, why }) => (
