@@ -98,7 +98,7 @@ export const openDirect = async (caller: Caller, settings: Settings, options: Op
     queueFolder: join(folder, 'queue'),
   })
   const launch = (): Launch => launchOf(caller.io, data, config)
-  const watchers = createWatching(caller, settings, { launch, purpose })
+  const watchers = createWatching(caller, settings, launch, purpose)
   const runtime = await openRuntime(engine, {
     watchers,
     claims: openClaims(data),

@@ -35,20 +35,14 @@ const whyUnreachable = async (runtime: DirectRuntime, machines: readonly Pending
   return why
 }
 
-interface PassInput {
-  watcher: Watcher
-  backend: string
-  /** `bootedAt` when the watcher started. */
-  watcherBootedAt: number
-}
-
 interface PassResult {
   pause: Pause
   error: string | null
   isUnreachable: boolean
 }
 
-export const runPass = async (runtime: DirectRuntime, { watcher, backend, watcherBootedAt }: PassInput): Promise<PassResult> => {
+/** @param watcherBootedAt `bootedAt` when the watcher started */
+export const runPass = async (runtime: DirectRuntime, watcher: Watcher, backend: string, watcherBootedAt: number): Promise<PassResult> => {
   const unwritten = (await moveFloors(runtime, 'skip', undefined, backend)).find(({ kind }) => kind === 'unwritten')
   const own = (await pendingMachines(runtime)).filter((one) => one.isWatched && one.backend === backend && one.state !== 'blocked')
   const time = await timeOf(runtime)

@@ -1,6 +1,6 @@
 /** How a command starts a cleanup that outlives it. */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { closeSync, openSync, readdirSync } from 'node:fs'
+import { closeSync, existsSync, openSync, readdirSync } from 'node:fs'
 import { delimiter, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { packageFile } from '../../lib/package.ts'
@@ -57,15 +57,13 @@ export const launchOf = (io: Surroundings, data: string, configFlag: string | un
 
 type Stream = number | 'pipe' | 'ignore'
 
-/**
- * Starts a shell that outlives this process. Every further descriptor is replaced with /dev/null, because one that this process inherited,
- * such as a script's lock, would otherwise stay open.
- */
+/** Starts a shell that outlives this process. Its further descriptors are /dev/null, so that it keeps no calling script's lock. */
 export const startUnattended = (words: string[], env: Launch['environment'], standard: readonly Stream[]): ChildProcess => {
   const nothing = openSync('/dev/null', 'r')
   try {
-    const open = new Set(readdirSync('/dev/fd').map(Number))
-    const stdio = Array.from({ length: Math.max(...open) + 1 }, (_, fd): Stream => standard[fd] ?? (open.has(fd) ? nothing : 'ignore'))
+    // Linux has no such list without /proc.
+    const open = new Set(existsSync('/dev/fd') ? readdirSync('/dev/fd').map(Number) : [])
+    const stdio = Array.from({ length: Math.max(2, ...open) + 1 }, (_, fd): Stream => standard[fd] ?? (open.has(fd) ? nothing : 'ignore'))
     const child = spawn('/bin/sh', words, { cwd: '/', env, detached: true, stdio })
     child.unref()
     return child

@@ -37,12 +37,7 @@ export interface Watching extends Watchers {
   pass(runtime: DirectRuntime, backend: string, watcherBootedAt: number): Promise<void>
 }
 
-interface WatchingOptions {
-  launch: () => Launch
-  purpose: OpenOptions['purpose']
-}
-
-export const createWatching = (caller: Caller, settings: Settings, { launch, purpose }: WatchingOptions): Watching => {
+export const createWatching = (caller: Caller, settings: Settings, launch: () => Launch, purpose: OpenOptions['purpose']): Watching => {
   const data = settings.data.value
   const isOff = autoCleanupMs({ settings }) === null
   const reached = new Set<string>()
@@ -58,7 +53,6 @@ export const createWatching = (caller: Caller, settings: Settings, { launch, pur
     return existsSync(launch().launcher) ? null : 'this program was bundled without the leasehold command'
   }
   const timerPass = (): Unattended['timerPass'] => readPass(timerPassFile(data)) ?? (existsSync(timerFolder(data)) ? 'never' : 'missing')
-
   const isWorking = (backend: string): boolean => watcherOf(data, backend).isAlive() && !lastPass(backend)?.error
 
   /** A write to an account that the backend has left says nothing about its present one. */
@@ -66,10 +60,8 @@ export const createWatching = (caller: Caller, settings: Settings, { launch, pur
     const write = writes.get(backend)
     if (write === undefined || write === 'handed-over') return false
     const row = await context.store.read((session) => findBackend(session, write.project, backend))
-    const isOwnAccount = row !== undefined && !hasLeftAccount(row, write.scope)
-    if (isOwnAccount) writes.set(backend, 'handed-over')
-    else writes.delete(backend)
-    return isOwnAccount
+    writes.set(backend, 'handed-over')
+    return !hasLeftAccount(row, write.scope)
   }
 
   /** Starts or replaces the watcher if it needs that, and starts its rest. */
@@ -111,12 +103,15 @@ export const createWatching = (caller: Caller, settings: Settings, { launch, pur
     }
   }
 
+  const warnOfFailure = (error: unknown): void =>
+    caller.warn(`could not start or update the watcher that deletes expired machines: ${messageOf(error)}`)
+
   const tend = async (runtime: DirectRuntime, missing: 'start' | 'leave'): Promise<void> => {
     try {
       const hasWork = watchedBackends(data).length > 0 || runtime.claims.list().claims.some(({ labels }) => 'watched' in labels)
       if (hasWork) await withWatchers(runtime, () => tendLocked(runtime, missing))
     } catch (error) {
-      caller.warn(`could not start or update the watcher that deletes expired machines: ${messageOf(error)}`)
+      warnOfFailure(error)
     }
   }
 
@@ -130,7 +125,14 @@ export const createWatching = (caller: Caller, settings: Settings, { launch, pur
       if (!writes.has(attempt.backend) && watchedBackends(data).includes(attempt.backend)) writes.set(attempt.backend, attempt)
     },
     async handOver(runtime) {
-      if (purpose === 'work' && [...writes.values()].some((write) => write !== 'handed-over')) await tend(runtime, 'start')
+      const backends = [...writes].filter(([, write]) => write !== 'handed-over').map(([backend]) => backend)
+      if (purpose !== 'work' || backends.length === 0 || whyNone() !== null) return
+      if (!backends.every(isWorking)) return tend(runtime, 'start')
+      // A working watcher needs no rest for this, which saves a read of every machine's records.
+      await withWatchers(runtime, async () => {
+        for (const backend of backends)
+          if (isWorking(backend) && (await takeWrite(runtime, backend))) watcherOf(data, backend).start(launch())
+      }).catch(warnOfFailure)
     },
     async restsUntil(runtime, backend) {
       const watcher = watcherOf(data, backend)
@@ -150,7 +152,7 @@ export const createWatching = (caller: Caller, settings: Settings, { launch, pur
     async pass(runtime, backend, watcherBootedAt) {
       const watcher = watcherOf(data, backend)
       if (isOff) return watcher.retire()
-      const { pause, error, isUnreachable } = await runPass(runtime, { watcher, backend, watcherBootedAt })
+      const { pause, error, isUnreachable } = await runPass(runtime, watcher, backend, watcherBootedAt)
       pauses.set(backend, pause)
       if (isUnreachable) throw new LeaseholdError('backend_unavailable', error ?? '')
       recordPass(watcher.passFile, error)
