@@ -36,7 +36,7 @@ it('deletes only a stopped, unprotected box of this version, an hour after its e
   expect(readFileSync(join(elsewhere, 'copy'), 'utf8')).toBe('saved')
   expect(await goneAt(50)).toEqual([[], 0])
   expect(await goneAt(100, undefined, { LEASEHOLD_AUTO_CLEANUP: 'off' })).toEqual([[], 0])
-  expect(await goneAt(100, 'warmup --provider simulated')).toEqual([[], 0])
+  expect(await goneAt(100, 'warmup --provider simulated --keep')).toEqual([[], 0])
   expect(await goneAt(100, 'warmup --reuse named --keep')).toEqual([['old'], 1])
   expect(await goneAt(150)).toEqual([['old'], 0])
   unlock()

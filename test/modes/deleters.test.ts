@@ -7,6 +7,7 @@ import { detachedRecord } from '../../src/store/detached.ts'
 import { unsavedRecord } from '../../src/store/unsaved.ts'
 import { sh } from '../cli/boxes/checkout.ts'
 import { tier } from '../support/tiers.ts'
+import { keepPunctual } from '../support/watcher.ts'
 import { modes, openComputer, slow } from './world.ts'
 
 const day = 24 * 60
@@ -87,7 +88,10 @@ const onEachBranch = (work) => async (computer) => {
     await work(computer)
   }
 }
-const askForBox = async ({ ok, json }) => ok(`stop ${(await json('warmup --slug asks')).id}`)
+const askForBox = async ({ ok, json, root }) => {
+  keepPunctual(root)
+  await ok(`stop ${(await json('warmup --slug asks')).id}`)
+}
 const answering = (answer) => twice('cleanup', {}, async () => answer)
 
 /** By now, its guard has stopped the box of the attached command. */

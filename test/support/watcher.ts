@@ -1,5 +1,6 @@
 import { constants, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { watchedBackends, watcherOf } from '../../src/leasing/direct/watcher.ts'
 
 export const watcherFolder = (data, backend) => join(data, 'direct/watchers', backend)
 
@@ -13,4 +14,9 @@ export const wakeWatcher = (data, backend) => {
   } catch (error) {
     return error.code === 'ENOENT' ? 'gone' : 'dead'
   }
+}
+
+/** For a test that moves a deadline or the clock, and is not about the rest that a late watcher takes. */
+export const keepPunctual = (data) => {
+  for (const backend of watchedBackends(data)) watcherOf(data, backend).writeRest({ until: 0, passedAt: Number.MAX_SAFE_INTEGER })
 }

@@ -14,7 +14,7 @@ import { until } from '../support/until.ts'
 import { withNotes } from '../../src/model/direct/auto-cleanup.ts'
 import { openClaims } from '../../src/store/claims.ts'
 import { unpackBefore } from '../chaos/before.ts'
-import { wakeWatcher } from '../support/watcher.ts'
+import { keepPunctual, wakeWatcher } from '../support/watcher.ts'
 
 withAws('aws', () => {
   guestSuite('with a guest', () => {
@@ -162,6 +162,7 @@ withAws('aws', () => {
 
       // As if the hour after the hold had passed.
       await ok('hold', 'remove', id)
+      keepPunctual(root)
       const claims = openClaims(root)
       const { claim } = claims.read(id)
       await claims.write(claim, withNotes(claim, { floorAt: '1', floorState: 'pending' }))
