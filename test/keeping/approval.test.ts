@@ -28,12 +28,12 @@ const world = async (mode) => {
   }
   /** Orphans past their quarantine, which no sweep has planned yet. */
   const ripe = async (count) => {
-    const { sweepSettings } = context
+    const before = { ...context }
     const boxes = []
     for (let left = count; left > 0; left -= 1) boxes.push(await orphan())
     setSweeps({ mode: 'report' })
     await e.sweep(2)
-    context.sweepSettings = sweepSettings
+    context.sweepSettings = (provider) => before.sweepSettings(provider)
     return boxes
   }
   return Object.assign(e, {
@@ -76,6 +76,17 @@ it.each(['report', 'approve'])(
     expect([e.exists(bound.machine), await e.texts(plan)]).toEqual([false, ['deleted and verified']])
   },
 )
+
+it('keeps the orphans of a plan that an earlier version saved waiting', async () => {
+  const e = await world('report')
+  const [box] = await e.ripe(1)
+  const plan = await e.plan()
+  const body = JSON.stringify({ keys: [], limits: e.context.limits })
+  await e.store.write(({ db }) => db.updateTable('approval_waits').set({ body }).execute())
+  e.setSweeps({ mode: 'delete' })
+  await e.sweep(2)
+  expect([e.exists(box.machine), await e.texts(plan)]).toEqual([true, ['needs approval']])
+})
 
 it('says when a plan saved in delete mode within the limits goes, and claims nothing of that deletion', async () => {
   const e = await world('delete')

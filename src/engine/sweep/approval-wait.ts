@@ -30,12 +30,20 @@ export const waitingPlans = async (session: Session, place: PlanPlace): Promise<
 }
 
 /** Until a wait is first stored, it comes from the plans that an earlier version left waiting. */
-export const loadWait = async (session: Session, place: PlanPlace, limits: LimitPolicy): Promise<ApprovalWait> => {
+const storedWait = async (session: Session, place: PlanPlace, limits: LimitPolicy): Promise<ApprovalWait> => {
   const query = session.db.selectFrom('approval_waits').select('body').where('planner', '=', plannerOf(place))
   const row = await query.where('scope', '=', place.scope).executeTakeFirst()
   if (row !== undefined) return JSON.parse(row.body) as ApprovalWait
   const exceeding = (await waitingPlans(session, place)).filter((plan) => entriesOf(plan).length > allowedPerSweep(plan.ours, limits))
   return { keys: exceeding.flatMap(entriesOf).map(({ kind, ref }) => (place.project === noProject ? unitKey(kind, ref) : ref)), limits }
+}
+
+/** Earlier versions stored no bound refs, and said that every plan saved on request needs approval. */
+export const loadWait = async (session: Session, place: PlanPlace, limits: LimitPolicy): Promise<ApprovalWait> => {
+  const wait = await storedWait(session, place, limits)
+  if (wait.bound !== undefined || place.project === noProject) return wait
+  const requested = (await waitingPlans(session, place)).filter(({ why }) => why === null)
+  return { ...wait, bound: requested.flatMap(entriesOf).map(({ ref }) => ref) }
 }
 
 export const saveWait = async (tx: Tx, place: PlanPlace, wait: ApprovalWait): Promise<void> => {
@@ -55,7 +63,7 @@ export const orphanWait = async (
   oursInScope: number,
 ): Promise<ApprovalWait> => {
   const wait = await loadWait(session, planPlace(work.backend, scope), work.limits)
-  if (wait.keys.length === 0 && wait.notified === undefined && wait.bound === undefined) return wait
+  if (wait.keys.length === 0 && wait.notified === undefined && !wait.bound?.length) return wait
   const findings = await openFindingsOf(session, work, scope)
   const unresolved = new Set<string>(findings.flatMap((row) => row.ref ?? []))
   const remaining = remainingWait(wait, {
@@ -64,8 +72,8 @@ export const orphanWait = async (
     limits: work.limits,
     allowedUnder: (limits) => allowedPerPlan(oursInScope, limits),
   })
-  const bound = wait.bound?.filter((ref) => unresolved.has(ref))
-  return findings.length === 0 ? { keys: [], limits: work.limits } : { ...wait, ...remaining, ...(bound && { bound }) }
+  const bound = (wait.bound ?? []).filter((ref) => unresolved.has(ref))
+  return findings.length === 0 ? { keys: [], limits: work.limits, bound } : { ...wait, ...remaining, bound }
 }
 
 export const dropOutdatedPlans = async (tx: Tx, place: PlanPlace, isOutdated: (plan: PlanRow) => boolean): Promise<void> => {

@@ -155,9 +155,8 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
       const refs = eligible.entries.map(refOf)
       // Orphans that already wait for a person count towards no limit.
       const unbound = refs.filter((ref) => !wait.bound?.includes(ref))
-      if (work.settings.mode.value !== 'delete') await saveWait(tx, place, bindRefs(wait, refs))
-      else if (unbound.length > allowedPerPlan(eligible.oursInScope, work.limits))
-        await saveWait(tx, place, joinWait(wait, unbound, work.limits))
+      const limited = unbound.length > allowedPerPlan(eligible.oursInScope, work.limits) ? joinWait(wait, unbound, work.limits) : wait
+      await saveWait(tx, place, work.settings.mode.value === 'delete' ? limited : bindRefs(wait, refs))
       await writePlan(tx, work, { ...eligible, id, why: null, madeBy: ownerOf(actor) })
       return planById(tx, id)
     })
