@@ -172,7 +172,9 @@ describe('the plan of a release', () => {
   it('shows an undeclared object as left for prune', async () => {
     const plan = planRelease({ ...(await wants()), services: [] }, made(await wants()), 'u1')
     expect(actions(plan)).toContain('delete service app_web')
-    expect(planText(plan)).toMatch(/1 undeclared[^]*undeclared service app_web: no longer declared; only prune .*pruneResources/)
+    expect(planText(plan)).toMatch(
+      /1 undeclared[^]*undeclared service app_web: no longer declared; it stays, and only prune .*pruneResources/,
+    )
   })
 
   it('hides the label of encrypted variables, which still counts as a change', async () => {

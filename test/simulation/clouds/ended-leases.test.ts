@@ -15,8 +15,7 @@ eachStore('an ended lease', (open) => {
     const one = await start({ startSeconds: 5 })
     const first = 'i-00000001'
     report(one, ({ resource }) => (resource.nativeId === first ? { readiness: 'failed' } : {}))
-    one.hooks.remove = async ({ nativeId }, real) =>
-      nativeId === first ? { kind: 'unknown', error: 'reserved' } : real()
+    one.hooks.remove = async ({ nativeId }, real) => (nativeId === first ? { kind: 'unknown', error: 'reserved' } : real())
     const lease = await settled(one, await request(one))
     await one.advanceInSteps(2, 600)
     await release(one, lease)
