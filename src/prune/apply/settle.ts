@@ -15,6 +15,8 @@ export interface Waiting {
   timeoutMs: number
   /** The commit that ends the wait, or null. Missing: a push interrupts nothing. */
   newerCommit?: ((seen: Awaited<ReturnType<typeof observeServices>>) => Promise<string | null>) | undefined
+  /** Called at each poll that does not end the wait. */
+  onWait?: (() => Promise<void>) | undefined
 }
 
 export type Settled =
@@ -65,6 +67,7 @@ export const settle = async (
     if (commit !== null) return { kind: 'superseded', commit }
     if (check.stuck) return { kind: 'failed', why }
     if (now >= end && (steadyAt ?? Infinity) > latest) return { kind: 'timed-out', why }
+    await waiting.onWait?.()
     await waiting.pause(pollEveryMs)
   }
   return { kind: 'cancelled' }

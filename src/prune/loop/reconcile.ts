@@ -161,7 +161,7 @@ const apply = async (
   planned: PlannedApplication,
   request: RequestView | null,
   writer: Extract<Awaited<ReturnType<Swarms['writer']>>, { kind: 'may' }>,
-  lookups: Pick<WavesInput, 'pinned' | 'pull'>,
+  more: Pick<WavesInput, 'pinned' | 'pull' | 'onWait'>,
 ): Promise<{ end: End; outcome: WavesOutcome; passed: ReadonlySet<string> }> => {
   const { application } = entry
   const { name, syncPolicy } = application
@@ -203,7 +203,7 @@ const apply = async (
       oldVolumes: planned.oldVolumes,
       writerScope: planned.writerScope,
       binder,
-      ...lookups,
+      ...more,
       dropped: new Map([...planned.dropped].filter(([, one]) => one.yieldsPorts)),
       history: entry.rolloutHistory,
       passed,
@@ -341,7 +341,15 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
   if (waits.length > 0)
     return { end: { outcome: 'refused', text: `the sync is waiting: ${waits.join('; ')}`, failed: false, held: true }, synced: false }
   entry.prunesFirstAt = null
-  const { end, outcome, passed } = await apply(context, entry, place, planned, request, writer, { pinned, pull: checked.pull })
+  let showAt = loop.time.monotonic() + deferMs
+  // A wait can last minutes, in which the status must not keep the health from before the apply.
+  const onWait = async (): Promise<void> => {
+    if (loop.time.monotonic() < showAt) return
+    const { health, parts } = await plan(rendered.rendered, place.snapshots.within(0))
+    await record(context, entry, { ...entry.shown, health, releases: parts.map(releaseView) })
+    showAt = loop.time.monotonic() + deferMs
+  }
+  const { end, outcome, passed } = await apply(context, entry, place, planned, request, writer, { pinned, pull: checked.pull, onWait })
   // Plan again from the live state, also after a failure.
   const confirmed = await plan(rendered.rendered, place.snapshots.within(0))
   noteSteady(entry, passed)

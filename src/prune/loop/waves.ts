@@ -35,6 +35,7 @@ export interface WavesInput
   /** Interrupts a wait when newer work supersedes it. Writes in progress finish. */
   hurry: AbortSignal
   newerCommit: Waiting['newerCommit']
+  onWait: Waiting['onWait']
 }
 
 export type WavesOutcome =
@@ -145,6 +146,7 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
     pause: (ms: number) => time.pause(ms, AbortSignal.any([context.signal, input.hurry])),
     signal: AbortSignal.any([context.signal, input.hurry]),
     newerCommit: input.newerCommit,
+    onWait: input.onWait,
   }
   /**
    * An earlier healthy rollback blocks a new revision in `next`, which may depend on the update that failed, but not the correction of

@@ -93,6 +93,19 @@ describe('a wave whose new version hangs', long, () => {
     expect([images(w), JSON.stringify(last).includes(`"${root.name}"`)]).toEqual([['app:3', 'app:1'], false])
   })
 
+  it('shows in the status during the wait', async () => {
+    const w = await waves()
+    let shown
+    hang(w, () => {})
+    w.afterUpdate('base_app', {
+      20: async () => {
+        shown = await w.shown()
+      },
+    })
+    await w.pass()
+    expect(shown).toMatchObject({ sync: 'out-of-sync', health: 'progressing', rollout: { why: mentions('base_app: 0 of 1 running') } })
+  })
+
   it('is not interrupted under manual sync', async () => {
     const w = await waves({ policy: { automated: false } })
     hang(w, () => revert(w))
