@@ -21,6 +21,7 @@ import {
   type DeclaredOverlap,
 } from '../../model/prune/swarm/writer-text.ts'
 import { newlyWritten, overlapsOf, startsTasks, stoppingWriters, type Standing } from '../../model/prune/swarm/writers.ts'
+import { renamedServiceTexts } from '../../model/prune/sweep/renamed.ts'
 import { lastRunsOn } from '../../store/prune/last-runs.ts'
 import { hostnamesOn } from '../../store/prune/volumes.ts'
 import type { Store } from '../../store/store.ts'
@@ -100,6 +101,10 @@ export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: 
     return localDataOf(declared) === 'disposable' ? [] : emptiedVolumeTexts(live, declared, withData)
   })
   const users = (objects.services as unknown as JsonMap[]).filter((service) => reusableMountsOf(service).length > 0)
+  const undeclared = services.list.filter(({ ID }) => plan.entries.some(({ id, action }) => action === 'delete' && id === ID))
+  const created = plan.entries.flatMap(({ kind, action, name }) => (kind === 'volume' && action === 'create' ? [name] : []))
+  const unwritten = created.filter((name) => !withData.includes(name))
+  emptied.push(...renamedServiceTexts({ release: objects.release, services: users }, undeclared, unwritten))
   const records = input.records.find(({ release }) => release === objects.release)
   const written = servicesToWrite(objects, plan).map(({ Name }) => Name)
   const declared = users.map((service) => ({ service, isWritten: written.includes(nameIn(service)) }))

@@ -153,7 +153,7 @@ describe('a renamed release', long, () => {
     w.repo.commit({ 'shop.releases.yaml': declared, ...Object.fromEntries(files) })
     return w.pass()
   }
-  const why = mentions('release store would start empty', 'undeclared release pg', 'pg_data', '--approve')
+  const why = mentions('release store would start empty', 'undeclared release pg', 'pg_data', 'allow.volumes', '--approve')
 
   it.each([
     ['no pruning', {}],
@@ -189,6 +189,35 @@ describe('a renamed release', long, () => {
     const w = await deployed({ policy, data: { name: undefined } })
     await commit(w, releases, service)
     expect([w.replicas('store_db'), (await w.shown()).error]).toEqual([1, null])
+  })
+})
+
+describe('a service that is renamed together with its volume', long, () => {
+  const rename = (w, service = db) => {
+    const services = { postgres: { ...service, volumes: ['store:/data'] } }
+    w.repo.commit({ 'pg.yml': JSON.stringify({ services, volumes: { store: {} } }) })
+    return w.pass()
+  }
+
+  it('waits for an approved plan, and the old one is not pruned meanwhile', async () => {
+    const w = await deployed({ policy: pruneFirst })
+    await rename(w)
+    await w.pass(5)
+    const why = mentions('start empty in place of the undeclared service pg_db', 'name: pg_data', '--approve')
+    expect([w.service('pg_postgres'), w.replicas('pg_db'), (await w.shown()).error]).toEqual([undefined, 1, why])
+    expect(await w.apply()).toMatchObject({ outcome: 'refused', text: why })
+    await approve(w)
+    await w.pass(5)
+    expect([w.replicas('pg_postgres'), (await w.shown()).error]).toEqual([1, null])
+  })
+
+  it.each([
+    ['has another image', backup],
+    ['has disposable data', disposable(db)],
+  ])('does not wait if it %s', async (_, service) => {
+    const w = await deployed()
+    await rename(w, service)
+    expect([w.replicas('pg_postgres'), (await w.shown()).error]).toEqual([1, null])
   })
 })
 

@@ -1,4 +1,5 @@
-/** Recognizes a renamed release. Its volumes get new names, so it starts empty and looks healthy. */
+/** Recognizes a renamed release or service. Its volumes get new names, so it starts empty and looks healthy. */
+import { nameIn, type LiveObject } from '../diff/observed.ts'
 import type { JsonMap } from '../document.ts'
 import { repositoryOf } from '../image.ts'
 import { localDataOf } from '../swarm/binding.ts'
@@ -59,6 +60,19 @@ export const renamedReleaseTexts = (added: Stack, dropped: readonly Stack[]): st
     const volumes = volumesLeftBehind(withData(one), withData(added)).join(', ')
     if (volumes === '') return []
     return [
-      `release ${added.release} would start empty in place of the undeclared release ${one.release}, whose data is in ${volumes}: to keep the data, restore the release's name, or give the new volumes those names with "name:"`,
+      `release ${added.release} would start empty in place of the undeclared release ${one.release}, whose data is in ${volumes}: to keep the data, restore the release's name, or give the new volumes those names with "name:" and add them to the application's allow.volumes`,
     ]
   })
+
+/**
+ * Why a service that is renamed together with its volume would start empty.
+ * @param dropped the live services that the release no longer declares
+ * @param created the release's new volumes
+ */
+export const renamedServiceTexts = (stack: Stack, dropped: readonly LiveObject[], created: readonly string[]): string[] =>
+  dropped.flatMap(({ Spec: service }) =>
+    volumesMergedAway(withData({ ...stack, services: [service] }), withData(stack), created).map(
+      (volume) =>
+        `a service would start empty in place of the undeclared service ${nameIn(service)}, whose data is in ${volume}: to keep the data, set "name: ${volume}" on the new volume`,
+    ),
+  )
