@@ -206,14 +206,12 @@ export const recordBackstop = async (
   { instanceId, identity }: { instanceId: string; identity: { immutableId: string } },
   values: Pick<AttemptRow, 'backstop' | 'backstop_at'>,
 ): Promise<void> => {
-  const query = tx.db.updateTable('attempts').set(values)
-  const attempt = await query
-    .where('instance_id', '=', instanceId as AttemptRow['instance_id'])
-    .where('immutable_id', '=', identity.immutableId)
-    .returning(['project', 'backend', 'requested'])
-    .executeTakeFirst()
+  const attempts = await attemptsOf(tx, [instanceId])
+  const attempt = attempts.find((one) => knownMachine(one)?.immutableId === identity.immutableId)
+  if (!attempt) return
+  await updateAttempt(tx, attempt.id, values)
   // The finding of a machine that is newer than a backup names its backstop, and only a sweep rewrites that.
-  if (attempt && isNewerThanBackup(attempt)) await requestSweepOf(tx, [{ project: attempt.project, name: attempt.backend }])
+  if (isNewerThanBackup(attempt)) await requestSweepOf(tx, [{ project: attempt.project, name: attempt.backend }])
 }
 
 /** When a backstop that could not be postponed destroys the machine, in ms; null if there is none such, or the machine is gone. */

@@ -173,7 +173,8 @@ const noticeAbsence = async (look: Look): Promise<Looked> => {
     await updateAttempt(tx, attempt.id, { orphan: null })
     await resolveAbout(tx, 'instance', [attempt.instance_id], 'backstop-due')
     // Only a sweep ends its charge and its finding, and an idle account may have none for a day.
-    if (isNewerThanBackup(attempt)) await requestSweepOf(tx, [{ project: attempt.project, name: attempt.backend }])
+    if (attempt.orphan !== null || isNewerThanBackup(attempt))
+      await requestSweepOf(tx, [{ project: attempt.project, name: attempt.backend }])
     if (removal?.row.kept_since == null || attempt.machine_ended_at !== null) return
     const { answered, unanswered } = await calledMembers(tx, removal.row.id)
     const wasCalled = answered.has(identityKey(machine)) || unanswered.has(identityKey(machine))
