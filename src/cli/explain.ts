@@ -32,7 +32,8 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags, name = '') => {
     const session = await cli.session(flags)
     const action = { afterLift: flags['afterLift'] as string | undefined, afterStop: flags['afterStop'] ? 'delete' : undefined }
-    if (session.direct && (action.afterLift ?? action.afterStop) !== undefined)
+    const isPreview = (action.afterLift ?? action.afterStop) !== undefined
+    if (session.direct && isPreview)
       throw usageError('--after-lift and --after-stop need a coordinator. In direct mode, omit them to see what blocks the deletion now')
     const holder = holderOf(cli, session, flags)
     // Only this machine knows of unreturned edits, and the answer may suggest deleting their box.
@@ -57,6 +58,7 @@ export const define = (command: Command, cli: Cli): void => {
     const elsewhere = explanation.verdict === 'foreign' && otherModeText(holder, explanation.subject)
     if (elsewhere && !key.includes('/')) throw new CliError(elsewhere, exitCodes.notFound)
     if (elsewhere) cli.warn(elsewhere)
-    cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true))
+    const subject = isPreview ? `${explanation.subject}, as it would be afterwards (nothing was changed)` : explanation.subject
+    cli.show(flags, explanation, () => explanationText(cli, { ...explanation, subject }, flags['verbose'] === true))
   })
 }

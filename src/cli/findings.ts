@@ -69,7 +69,7 @@ const defineFindings = (command: Command, cli: Cli): void => {
         { title: 'FIRST SEEN', cell: (one) => relative(one.firstSeenAt, now) },
         ...(hasQuarantines ? [{ title: 'ELIGIBLE', cell: (one: FindingView) => eligible(one, now) }] : []),
         ...unknownColumn(findings),
-        { title: 'MESSAGE', cell: (one) => [one.message, one.backstop].filter(Boolean).join(' Backstop: ') },
+        { title: 'MESSAGE', cell: (one) => [one.message, one.backstop].filter(Boolean).join(' Note: ') },
       ],
       await emptyText(flags, findings, filter, { none: `no ${kind}s`, one: kind }, () => read({})),
       widest,

@@ -77,6 +77,19 @@ it.each(['report', 'approve'])(
   },
 )
 
+it.each([
+  ['approve', true],
+  ['report', false],
+])('after %s mode, keeps an orphan that no plan had yet waiting: %s', async (mode, waits) => {
+  const e = await world(mode)
+  const box = await e.orphan()
+  await e.sweep(1)
+  expect(await e.open()).toEqual([])
+  e.setSweeps({ mode: 'delete' })
+  await e.sweep(3)
+  expect([e.exists(box.machine), (await e.open()).length > 0]).toEqual([waits, waits])
+})
+
 it('keeps the orphans of a plan that an earlier version saved waiting', async () => {
   const e = await world('report')
   const [box] = await e.ripe(1)
@@ -124,7 +137,7 @@ it('counts a held orphan in no plan for review, and refuses to approve only held
   expect([(await readReviewGroups(e.context, root))[0].subjects.length, (await cli.queue())[0].resources]).toEqual([2, 2])
   for (const box of boxes) await e.hold(box)
   const [plan] = await e.open()
-  expect(plan.status.text).toBe('nothing to approve')
+  expect([plan.status.text, await cli.queue()]).toEqual(['nothing to approve', []])
   await expect(approvePlan(e.context, root, plan.id, 'ok')).rejects.toThrow('nothing is left to approve')
 })
 
@@ -139,6 +152,7 @@ it('frees a plan that waits for the daily limit by itself, and never calls that 
   const cli = await cliOn(e)
   expect(Date.parse(/from (\S+),/.exec(plan.removals[0].status.why)[1]) - Date.parse(report.endedAt)).toBeGreaterThan(23 * 3_600_000)
   expect(await cli.queue()).toEqual([])
+  expect((await answer(e, late.target, 'later')).join()).not.toContain('at any time')
   for (const line of ['sweep', `plans ${plan.id}`, `explain ${late.target}`])
     expect((await cli.run(line)).out).not.toMatch(/needs? approval/)
 })

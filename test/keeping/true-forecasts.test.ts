@@ -66,6 +66,29 @@ it('gives the backstop of a held orphan for after the lift, and changes nothing 
   await expect(forecast(e, target, { afterLift: 'hd_none' })).rejects.toMatchObject({ code: 'not_found' })
 })
 
+it.each([
+  ['a recorded', (e, { lease }) => e.abandon(lease)],
+  ['an unrecorded', forgetCreate],
+])('gives %s orphan an hour after a lift near its backstop, as forecast', async (_name, makeOrphan) => {
+  const e = await simulated()
+  reportOnly(e)
+  const box = await e.box({ ttlSeconds: 960, idleTimeoutSeconds: 960 })
+  await makeOrphan(e, box)
+  await e.sweep(1)
+  const { context } = e.engine
+  const target = `simulated/sim-a/${box.machine}`
+  const hold = await addHold(context, root, { targetType: 'resource', targetID: target, reason: 'mine' })
+  const { deletion } = await forecast(e, target, { afterLift: hold.id })
+  expect(Date.parse(deletion.at) - (await e.store.now())).toBe(3_600_000)
+  await removeHold(context, root, hold.id)
+  await drain(e.engine)
+  expect((await forecast(e, target)).deletion).toEqual(deletion)
+  await e.pass(55, 5)
+  expect(e.exists(box.machine)).toBe(true)
+  await e.pass(15, 1)
+  expect((await (await cliOn(e)).run(`receipt ${target}`)).out).toMatch(/is gone: .* made no delete call/)
+})
+
 it('says that a retained machine keeps running after its hold, and that an ended one goes at once', async () => {
   const e = await simulated()
   const [kept, ended] = [await e.box(short), await e.box(short)]
@@ -82,7 +105,9 @@ it('answers for a stop, also to a reader, with a hold and a keep label, and stop
   const box = await e.box(short)
   const cli = await cliOn(e)
   const before = await everyRow(e.store)
-  expect((await cli.run(`explain ${box.lease.id} --after-stop`)).out).toContain('Will be deleted at once.')
+  expect((await cli.run(`explain ${box.lease.id} --after-stop`)).out).toMatch(
+    /nothing was changed[^]*Will be deleted at once\.[^]*Next: .*leasehold stop /,
+  )
   await forecast(e, box.lease.id, { afterStop: 'delete' }, { ...ann, role: 'reader' })
   await expect(forecast(e, box.lease.id, { afterStop: 'delete' }, { ...ann, project: 'other' })).rejects.toMatchObject({
     code: 'not_found',

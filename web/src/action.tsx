@@ -152,7 +152,7 @@ export const PlanActions = ({ plan, blocks }: { plan: PlanView; blocks: Componen
       <Action
         label="Cancel plan, delete nothing"
         role="approver"
-        effect="This plan then deletes nothing more. Orphans that need approval return in a new plan, and a backstop still ends its machine."
+        effect="This plan then deletes nothing more. Orphans that need approval return in a new plan. A later sweep can delete any others, and a backstop still ends its machine."
         send={send('drop')}
       />
       {plan.state === 'waiting' && plan.status?.code !== 'empty' && (

@@ -48,7 +48,7 @@ export const personText = (cli: Cli, all: readonly FindingView[]): string => {
       { title: 'TARGET', cell: (one: FindingView) => one.target.id },
       { title: 'FIRST SEEN', cell: (one: FindingView) => relative(one.firstSeenAt, now) },
       { title: 'FINDING', cell: (one: FindingView) => one.id },
-      { title: 'MESSAGE', cell: (one: FindingView) => [one.message, one.backstop].filter(Boolean).join(' Backstop: ') },
+      { title: 'MESSAGE', cell: (one: FindingView) => [one.message, one.backstop].filter(Boolean).join(' Note: ') },
     ],
     findings,
   )

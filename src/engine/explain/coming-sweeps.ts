@@ -20,7 +20,7 @@ import { orphanWait, planPlace, waitingPlans } from '../sweep/approval-wait.ts'
 import { entriesOf, loadApproved } from '../sweep/approved.ts'
 import { openFindingsOf, quarantineOf } from '../sweep/findings.ts'
 import { sweepWork, type SweepWork } from '../sweep/load.ts'
-import { removalHistory } from '../sweep/plan.ts'
+import { dailyRoomAt, removalHistory } from '../sweep/plan.ts'
 import type { SweepReport } from '../sweep/report.ts'
 import { checkAccount, type Scene } from './scene.ts'
 import { once } from './shared-reads.ts'
@@ -108,7 +108,7 @@ const savedPlanIds = async (session: Session, work: SweepWork, scope: string): P
   return new Map(plans.flatMap((plan) => entriesOf(plan).map(({ target, fingerprint }) => [`${target} ${fingerprint}`, plan.id])))
 }
 
-type ComingSweeps = Partial<Pick<ExplainInput, 'sweeps' | 'plan' | 'manual' | 'awaitsApproval'>>
+type ComingSweeps = Partial<Pick<ExplainInput, 'sweeps' | 'plan' | 'manual' | 'awaitsApproval' | 'roomAt'>>
 
 export const comingSweeps = async (session: Session, scene: Scene, row: FindingRow, status: OrphanStatus): Promise<ComingSweeps> => {
   const [project, name, { context, now }] = [row.project ?? '', row.backend ?? '', scene]
@@ -146,5 +146,6 @@ export const comingSweeps = async (session: Session, scene: Scene, row: FindingR
   if (plan?.kind !== 'wait') return { ...base, plan, awaitsApproval }
   // Only a plan that a sweep has saved, and that nobody has cancelled, can be approved.
   const saved = await once(session, `saved ${cleanup.id} ${scope}`, () => savedPlanIds(session, work, scope))
-  return { ...base, awaitsApproval, plan: { ...plan, id: saved.get(`${row.target_id} ${row.fingerprint}`) ?? '' } }
+  const roomAt = plan.limit === 'day' ? await dailyRoomAt(session, scope, 1, work.limits.perDay, now) : now
+  return { ...base, awaitsApproval, roomAt, plan: { ...plan, id: saved.get(`${row.target_id} ${row.fingerprint}`) ?? '' } }
 }

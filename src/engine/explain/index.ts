@@ -6,7 +6,7 @@
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { forecastOf } from '../../model/explain/forecast.ts'
 import { type Contents, filesText, forecastView } from '../../model/explain/forecast-text.ts'
-import { changeText } from '../../model/explain/next-step.ts'
+import { changeText, stopStep } from '../../model/explain/next-step.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -45,7 +45,9 @@ const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
 
 export const explanationView = (key: string, explained: Explained, now: number, action: Action = {}): ExplanationView => {
   const { tree, outlook } = explained
-  const future = outlook && { ...forecastOf(outlook), isPreview: isAction(action) }
+  // The usual steps name the stop's removal, which was rolled back.
+  const afterStop = action.afterStop && { next: [stopStep(key, 'stop it')] }
+  const future = outlook && { ...forecastOf(outlook), isPreview: isAction(action), ...afterStop }
   const forecast = future && forecastView(future, now)
   const next = forecast?.next ?? explained.next ?? []
   const files = future && filesText(future, explained.contents ?? 'files')

@@ -49,10 +49,10 @@ export const recordWaiting = async (
     return (plan !== null && (row.made_by === systemActor || row.why !== null)) || !entries.some(({ target }) => orphans.has(target))
   })
   const binding = work.settings.mode.value === 'delete' ? [] : await waitingPlans(tx, place)
-  const wait = bindRefs(
-    before,
-    binding.flatMap(entriesOf).map(({ ref }) => ref),
-  )
+  const planned = binding.flatMap(entriesOf).map(({ ref }) => ref)
+  // In approve mode, `explain` promises an approval before the quarantine has ended.
+  const found = work.settings.mode.value === 'approve' ? classified.filter(({ target }) => orphans.has(target)) : []
+  const wait = bindRefs(before, [...planned, ...found.flatMap(({ group }) => group.ref ?? [])])
   const target = { type: 'backend', id: `${project}/${name}`, name }
   if (waiting === null) {
     await saveWait(tx, place, wait)

@@ -220,7 +220,8 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
 export type Contents = 'files' | 'services' | 'shared'
 
 /** What becomes of a box's files. Null if the forecast is not about a box that exists. */
-export const filesText = ({ ends, standing, remaining, machine, stays, isPreview }: Forecast, contents: Contents): string | null => {
+export const filesText = (forecast: Forecast, contents: Contents): string | null => {
+  const { ends, standing, remaining, machine, stays, isPreview, outlastsBackstop = [] } = forecast
   const [first] = ends
   const lasts = standing === 'kept' || standing === 'retained'
   if ((!first && !lasts) || machine || remaining.length > 0 || first?.condition === 'machine-missing' || first?.by === 'host-release')
@@ -231,7 +232,8 @@ export const filesText = ({ ends, standing, remaining, machine, stays, isPreview
     return first.blockedBy.some(({ kind }) => kind === 'hold')
       ? `${subject} are untouched until the hold ends.`
       : `${subject} ${isPreview ? 'will be' : 'are being'} deleted.`
-  const end = `are deleted with the box${stays.length > 0 ? ', except on a disk that stays' : ''}`
+  const sparesDisk = stays.length > 0 || (first?.by === 'backstop' && outlastsBackstop.length > 0)
+  const end = `are deleted with the box${sparesDisk ? ', except on a disk that stays' : ''}`
   return first?.action === 'stop' && !lasts ? `${subject} outlast the stop, and ${end}.` : `${subject} ${end}.`
 }
 

@@ -28,6 +28,8 @@ export interface ExplainInput extends SweepFacts {
   plan: PlanDecision | null
   /** The resource needs approval whatever happens to the others: by the mode, or by an earlier plan. */
   awaitsApproval?: boolean
+  /** If the daily limit delays its plan: when that allows another deletion, in ms. */
+  roomAt?: number
   /** The hold or freeze that blocks its removal. */
   stoppedBy: string | null
   /** The same holds and freezes in detail, if known. */
@@ -130,7 +132,7 @@ const orphanOutlook = (input: ExplainInput, quarantine: Quarantine | null, from:
       next: [step('plans', 'approve the plan after that sweep'), { ...keep(target), text: 'or keep the resource' }],
     }
   if (plan?.kind === 'wait' || (plan?.kind === 'begin' && plan.later.length > 0))
-    return { causes: [{ ...cause, condition: 'its-turn' }], notes, next }
+    return { causes: [{ ...cause, condition: 'its-turn', dueAt: Math.max(cause.dueAt, input.roomAt ?? now) }], notes, next }
   if (quarantine === null)
     return { causes: [cause], notes: [`The quarantine lasts ${briefDuration(graceMs)}, from the next complete sweep.`, ...notes], next }
   return { causes: [{ ...cause, latest: lastSweepAt(input, quarantine) }], next }

@@ -41,8 +41,10 @@ const startedStatus = (outcome: Outcome | undefined, blocks: readonly Block[]): 
   return kind === 'failing' ? status(kind, 'deletion failing', 'bad', why) : status(kind, 'being deleted', 'busy', why)
 }
 
+const vanishedWhy = (at: number): string => `a read at ${iso(at)} did not find it, and Leasehold made no delete call`
+
 /** Continues "The resource ...". */
-export const vanishedText = (at: number): string => `is gone: a read at ${iso(at)} did not find it, and Leasehold made no delete call`
+export const vanishedText = (at: number): string => `is gone: ${vanishedWhy(at)}`
 
 const waitStatus = (wait: Wait): ShownStatus => {
   if (wait.for === 'approval') return status('waiting', 'needs approval', 'warn')
@@ -58,7 +60,7 @@ export const entryStatus = (plan: PlanState, progress: Progress, blocks: readonl
     case 'elsewhere':
       return { ...startedStatus(progress.outcome, blocks), code: 'elsewhere', why: 'not by this plan' }
     case 'vanished':
-      return status('elsewhere', 'gone', 'over', `it ${vanishedText(progress.at)}`)
+      return status('elsewhere', 'gone', 'over', vanishedWhy(progress.at))
     case 'cancelled':
       return status('cancelled', 'cancelled', 'over', `by ${progress.by}`)
     case 'skipped':

@@ -184,13 +184,13 @@ const beyond = (
       why: `the plan deletes ${counted(count, 'group')}, and the limit per day is ${policy.perDay}`,
     }
   if (entries.some((entry) => entry.awaitsApproval))
-    return { limit: 'earlier', allowed: 0, why: 'the plan includes resources of an earlier plan that exceeded the limit per sweep' }
+    return { limit: 'earlier', allowed: 0, why: 'the plan includes resources of an earlier plan that exceeded the limits' }
   const remaining = Math.max(0, policy.perDay - context.begunInLastDay)
   if (count > remaining)
     return {
       limit: 'day',
       allowed: remaining,
-      why: `the plan deletes ${count} groups, and ${context.begunInLastDay} of the ${policy.perDay} removals allowed per day were started in the last 24 h`,
+      why: `the plan deletes ${counted(count, 'group')}, and ${context.begunInLastDay} of the ${policy.perDay} removals allowed per day were started in the last 24 h`,
     }
   return null
 }
@@ -223,7 +223,7 @@ const personText = (entries: readonly PlanEntry[]): string => {
   const bound = entries.length - restarted.length
   return [
     ...(restarted.length > 0 ? [`someone started ${restarted.join(', ')} after a sweep had seen it stopped`] : []),
-    ...(bound > 0 ? [`${counted(bound, 'orphan was', 'orphans were')} planned in report or approve mode`] : []),
+    ...(bound > 0 ? [`${counted(bound, 'orphan was', 'orphans were')} found in approve mode or planned in report mode`] : []),
   ].join('; ')
 }
 

@@ -68,11 +68,11 @@ export const findingsForReview = async (session: Session, context: EngineContext
   return waiting
 }
 
-/** With the entries of each plan, as they are now. */
+/** With the entries of each plan, as they are now. A plan with nothing left to approve needs no review. */
 export const itemsForReview = async (session: Session, context: EngineContext, project: string | null, now: number): Promise<Waiting[]> => {
   const items: Waiting[] = []
   for (const one of await findingsForReview(session, context, project)) items.push(await withEntries(session, context, one, now))
-  return items
+  return items.filter(({ entries }) => entries?.length !== 0)
 }
 
 /** Counts all that waits, and lists the oldest. */

@@ -195,9 +195,9 @@ const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | 
   // Prune has its own opt-ins, and plans only what they allow.
   if (row.project === noProject) return null
   const mode = context.sweepSettings(row.provider).mode
-  if (!deletesOrphans(mode.value))
-    return `sweeps of "${row.provider}" are in mode ${mode.value} (${mode.origin}), so no orphan is deleted, even with approval. Set LEASEHOLD_ORPHAN_CLEANUP_MODE=approve, restart the coordinator, and approve again`
-  return null
+  if (deletesOrphans(mode.value)) return null
+  const remedy = mode.origin === 'default' ? 'Set sweeps.mode to approve' : "Change this provider's mode to approve where it is set"
+  return `sweeps of "${row.provider}" are in mode ${mode.value} (${mode.origin}), so no orphan is deleted, even with approval. ${remedy}, restart the coordinator, and approve again`
 }
 
 /**
