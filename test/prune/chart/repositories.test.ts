@@ -88,7 +88,9 @@ withHelm('a chart repository', () => {
 
   it('is not needed for a cached chart, but a stored plan does not open prune after a restart', async () => {
     const charts = await chartRepository()
-    charts.publish('1.0.0')
+    // With a volume, the renamed release would wait for an approval.
+    const chart = { ...siteChart('1.0.0'), 'templates/stack.yaml': 'services: {app: {image: "app:1"}}' }
+    charts.publish('1.0.0', chart)
     const file = (name: string) =>
       JSON.stringify({ repositories: [{ name: 'ops', url: charts.url }], releases: [{ name, chart: 'ops/site', version: '1.0.0' }] })
     const apps = [{ name: 'blog' }, { name: 'shop' }]
@@ -101,7 +103,7 @@ withHelm('a chart repository', () => {
     await w.restart()
     await w.pass(3)
     expect([w.names(), (await w.prune().service.status()).pruneHeldBy]).toMatchObject([wholeShop, [{ why: mentions('could not be read') }]])
-    charts.publish('1.0.0')
+    charts.publish('1.0.0', chart)
     await w.pass(3)
     expect(w.names()).toEqual([])
   })
