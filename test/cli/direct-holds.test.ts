@@ -48,6 +48,26 @@ it("raises an adopted machine's deadline, exits 1 with the label that holds, and
   expect(cloud.fake.left()).toEqual([0, 0, 0])
 })
 
+it('tells the creator that another data folder holds its machine without an end', async () => {
+  const { creator, other, lease } = await twoComputers()
+  const forecastOf = async (cli) => JSON.parse((await cli(`explain ${lease.id} --json`)).out).forecast
+  await other(`admin claims adopt ${lease.id} --provider hetzner --yes`)
+  await other(`hold add ${lease.id} --reason wanted`)
+  const held = await forecastOf(creator)
+  expect(held).toMatchObject({ standing: 'needs-review', ends: [] })
+  expect(held.summary.join(' ')).toContain('another data folder holds it without an end')
+  expect((await creator('cleanup')).out).toContain('another data folder holds it without an end')
+  expect((await forecastOf(other)).summary.join(' ')).not.toContain('another data folder')
+  await other(`hold remove ${lease.id}`)
+  expect(await forecastOf(creator)).toMatchObject({ standing: null })
+})
+
+it('advises the watcher, not a heartbeat, for a server that cannot have a guard', async () => {
+  const { creator } = await twoComputers()
+  const checks = JSON.parse((await creator('doctor --json')).out)
+  expect(checks.find(({ name }) => name === 'guards').remedy).toMatch(/^keep the computer .* its watcher/)
+})
+
 it("exits 0 for the creator's hold on its machine or address, unless the claim is lost", async () => {
   const { cloud, creator, lease, server, folders } = await twoComputers()
   for (const name of [lease.cloudID, addressKey(cloud, lease)])

@@ -10,7 +10,7 @@ import { type Stay, stayReasons } from '../lease/stay.ts'
 import { isReady, type Claim } from './claim-file.ts'
 import { whyNotLabelled } from './claim.ts'
 import { decideExpiry } from './expiry.ts'
-import { floorOf, isHeldEndlessly } from './floor.ts'
+import { floorOf, isHeldElsewhere, isHeldEndlessly } from './floor.ts'
 import { labelTime } from '../labels/index.ts'
 import { waitKey } from './labels.ts'
 import { decideDirect, directReasons, graceMsOf } from './table.ts'
@@ -204,6 +204,8 @@ const hasFiles = ({ guard, isGoing }: BoxRead & { kind: 'present' }, { provider 
 
 /** The lease itself may have expired long ago. */
 const withFloorText = (verdict: CleanupVerdict, labels: Readonly<Record<string, string>>, claim: Claim): CleanupVerdict => {
+  if (isHeldElsewhere(labels, claim.labels))
+    return { ...verdict, why: 'another data folder holds it without an end, so it is billed until that hold or freeze is lifted there' }
   const floorAt = floorOf(claim.labels)
   if (labels['expires_at'] !== labelTime(floorAt)) return verdict
   const moved = isHeldEndlessly(labels) ? 'removed its deadline' : `moved its deadline to ${iso(floorAt)}`

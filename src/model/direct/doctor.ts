@@ -11,6 +11,7 @@ interface Topic {
   remedy: string
   /** Replaces the remedy for some reasons. */
   remedyByReason?: Partial<Record<CleanupReason, string>>
+  remedyByProvider?: Partial<Record<string, string>>
   /** Replaces a remedy that names `cleanup`, which would skip a held box, and delete the boxes that still wait. */
   remedyByStop?: (stop: string, row: CleanupRow) => string
 }
@@ -64,6 +65,7 @@ const topics: readonly Topic[] = [
     trouble: ({ guard }) => (guard?.kind === 'unarmed' ? `not armed: ${guard.why}` : null),
     fine: 'no unarmed guard found',
     remedy: `these boxes will not stop automatically: unpause any that are paused, try "leasehold heartbeat" if their labels are readable, or delete them and any services' data with "leasehold stop"`,
+    remedyByProvider: { hetzner: 'keep the computer that created it on, so that its watcher can delete it, or run "leasehold stop" there' },
   },
 ]
 
@@ -89,7 +91,7 @@ export const directChecks = ({ decisions, problems }: CleanupReport, { stopOf, m
       const why = topic.trouble(row)
       const who = [row.leaseID ?? row.cloudID, row.slug && `(${row.slug})`].filter(Boolean).join(' ')
       const needsStop = mayWait || row.reason === 'held'
-      const usual = topic.remedyByReason?.[row.reason] ?? topic.remedy
+      const usual = topic.remedyByReason?.[row.reason] ?? topic.remedyByProvider?.[row.provider ?? ''] ?? topic.remedy
       const remedy = needsStop && remedyByStop && row.leaseID !== null ? remedyByStop(stopOf(row.leaseID), row) : usual
       return why === null ? [] : [{ name, level, message: `${who}: ${why}`, remedy }]
     })

@@ -41,6 +41,10 @@ export const withFloor = <Labels extends { expires_at: string }>(labels: Labels,
 export const isHeldEndlessly = (labels: Readonly<Record<string, string>> | null | undefined): boolean =>
   labels?.['expires_at'] === labelTime(endlessMs)
 
+/** A lifted hold of this data folder leaves the same label until its new floor is written. */
+export const isHeldElsewhere = (labels: Readonly<Record<string, string>> | null | undefined, notes: FloorNotes): boolean =>
+  isHeldEndlessly(labels) && floorOf(notes) < endlessMs && notes.floorState !== 'pending'
+
 /** Why a machine does not have the deadline that its holds ask for. */
 export type FloorProblem = { leaseID: string; why: string } & (
   | { kind: 'ended' }

@@ -9,7 +9,7 @@ import { firesWithinMs } from '../keeping/backstop.ts'
 import { type Stay, stayFor, staysUntil } from '../lease/stay.ts'
 import type { Cause, Outlook } from './forecast.ts'
 import { step, stopStep, type Step } from './next-step.ts'
-import { endlessMs } from '../direct/floor.ts'
+import { endlessMs, isHeldElsewhere } from '../direct/floor.ts'
 
 export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 'sight' | 'isKept' | 'nowMs'> {
   /** What ending the machine does to its files. */
@@ -92,7 +92,8 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
       listingGap: null,
       blockedBy: null,
     })
-  const [present, eventual] = [decideAt(now), decideAt(Number.MAX_SAFE_INTEGER)]
+  const box = sight.kind === 'present' ? sight : null
+  const [present, eventual] = [decideAt(now), decideAt(isHeldElsewhere(box?.labels, notesOf(claim)) ? now : Number.MAX_SAFE_INTEGER)]
   const guard = guardCauses(facts)
   const notes = guardNotes(facts)
   const stop = stopStep(id, 'delete the box now')
@@ -106,7 +107,6 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
       next: [stop],
     }
 
-  const box = sight.kind === 'present' ? sight : null
   // The table counts whole seconds, and says `delete` from the one after the deadline.
   const expiredAt = (directDeadlineMs(box?.labels ?? {}) ?? 0) + 1000
   const attached = attachedCause(facts)
