@@ -95,6 +95,18 @@ it('is saved for the pass that can read the machine, so a failing watcher keeps 
   expect(world.exists()).toBe(false)
 })
 
+it('does not hide that the watcher cannot read the account, because only a failed watcher is replaced by a look', async () => {
+  const world = await forgotten()
+  await world.passAfter(600)
+  world.fault('get', 'error-before')
+  for (const count of [0.5, 15]) expect(await world.passAfter(count)).toMatchObject({ status: 1 })
+  world.cloud.clearFaults()
+  await world.stayAwake(9)
+  expect(world.exists()).toBe(true)
+  await world.stayAwake(3)
+  expect(world.exists()).toBe(false)
+})
+
 it('does not follow a punctual pass that left a machine with a keep label', async () => {
   const world = await forgotten()
   world.cloud.addTags(world.lease.cloudID, { DoNotDelete: 'true' })

@@ -7,7 +7,7 @@ import { loadRecord } from '../../engine/direct/record.ts'
 import { withName } from '../../engine/direct/reuse.ts'
 import { type DirectRuntime, timeOf } from '../../engine/direct/runtime.ts'
 import { unwrittenText } from '../../model/direct/floor.ts'
-import { afterPass, goingBy, isLate, isRunning, type Rest, startRest } from '../../model/direct/rest.ts'
+import { afterPass, endOfRest, goingBy, isLate, isRunning, type Rest, startRest } from '../../model/direct/rest.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { errorOfPass, type Pause, pauseAfter, type PendingMachine, soonPassMs } from '../../model/direct/watcher.ts'
 import { proofMs } from '../release.ts'
@@ -54,8 +54,10 @@ export const runPass = async (runtime: DirectRuntime, watcher: Watcher, backend:
       if (watcher.isAlive()) watcher.writeRest(rest)
       return rest
     })
-  // The one rest is saved for the pass that could delete.
-  const problem = isLate(watcher.readRest(now), own, now) ? await whyUnreachable(runtime, goingBy(own, now)) : null
+  // The one rest is saved for passes that could delete. Failing during it lets a command with credentials replace the watcher.
+  const before = watcher.readRest(now)
+  const going = goingBy(own, isRunning(before) ? endOfRest(before, now) : now)
+  const problem = isRunning(before) || isLate(before, own, now) ? await whyUnreachable(runtime, going) : null
   if (problem !== null) return { pause: pauseFor(0), error: problem, isUnreachable: true }
   const rest = await updateRest((stored) => {
     if (isRunning(stored)) return afterPass(stored, now)
