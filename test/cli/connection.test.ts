@@ -5,7 +5,7 @@ import { LeaseholdClient } from '../../src/client/leasehold-client.ts'
 import { openBox } from '../../src/library/index.ts'
 import { loadProviders, providerNames } from '../../src/providers/registry.ts'
 import type { InstallationId } from '../../src/model/ids.ts'
-import { leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
+import { leaseView, startCoordinator, withStatus, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 
 let coordinator: FakeCoordinator
@@ -329,7 +329,7 @@ describe('lists', () => {
   })
 
   it('are tables with relative ages, coloured on a terminal only', async () => {
-    coordinator.leases.set('a', leaseView())
+    coordinator.leases.set('a', withStatus(leaseView()))
     const plain = await box.run(['list'])
     expect(plain.out).toContain('lh_0123456789ab  brave-otter  active')
     expect(plain.out).toContain('5m ago')

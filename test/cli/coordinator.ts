@@ -1,6 +1,7 @@
 /** A coordinator that speaks the HTTP contract from memory, on 127.0.0.1: real requests, no store and no boxes. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { leaseStatus } from '../../src/model/status/lease.ts'
 import type { Access, CleanupView, EventView, LeaseView } from '../../src/model/wire/index.ts'
 
 export interface Seen {
@@ -86,6 +87,9 @@ export const leaseView = (changes: Partial<LeaseView> = {}): LeaseView => ({
   cleanup: cleanup(),
   ...changes,
 })
+
+/** As a read serves it. */
+export const withStatus = (lease) => ({ ...lease, status: leaseStatus(lease, [], Date.parse(at)) })
 
 /** Local access, sufficient for a test's fake door. */
 const access: Access = { kind: 'session', folder: '/nowhere', machineID: 'm', bootID: 'b' }

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { Claim } from '../../src/model/direct/claim-file.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import { openClaims } from '../../src/store/claims.ts'
-import { cleanup, leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
+import { cleanup, leaseView, startCoordinator, withStatus, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 
 let coordinator: FakeCoordinator
@@ -193,7 +193,7 @@ describe('reading leases', () => {
     ['2099-01-01T00:00:00.000Z', false],
   ])('status of a blocked lease that expires at %s says that it has expired: %s', async (expiresAt, isSaid) => {
     const lease = leaseView({ expiresAt, cleanup: cleanup('held', { heldBy: 'a hold' }) })
-    coordinator.leases.set(lease.id, lease)
+    coordinator.leases.set(lease.id, withStatus(lease))
     expect((await box.run(['status', lease.id])).out.includes('expired, deletion blocked')).toBe(isSaid)
   })
 

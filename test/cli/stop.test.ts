@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { Claim } from '../../src/model/direct/claim-file.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import { openClaims } from '../../src/store/claims.ts'
-import { cleanup, leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
+import { cleanup, leaseView, startCoordinator, withStatus, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 
 let coordinator: FakeCoordinator
@@ -164,7 +164,8 @@ describe('stop', () => {
       endedAt: '2030-01-01T00:00:00.000Z',
       cleanup: cleanup('closed', { closedBy: 'admin', leftTo: 'other123' }),
     })
-    coordinator.override = ({ path }) => ({ status: 200, body: path === '/v1/leases' ? { leases: [left] } : { lease: left } })
+    const lease = withStatus(left)
+    coordinator.override = ({ path }) => ({ status: 200, body: path === '/v1/leases' ? { leases: [lease] } : { lease } })
     const short = await box.run(['list'])
     expect(short.err).toContain('1 owned by another installation')
     expect(short.err).not.toContain('gone')
