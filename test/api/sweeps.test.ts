@@ -42,7 +42,9 @@ eachStore('sweeps over HTTP', (open) => {
     const [made] = body.sweeps
     const listed = (await bench.call<{ sweeps: SweepView[] }>('GET', '/v1/sweeps?backend=local&project=default&limit=5')).body.sweeps
     expect(listed).toEqual([{ ...made, orphans: null }])
-    expect((await bench.call('GET', `/v1/sweeps/${made?.id}`)).body).toEqual({ sweep: listed[0] })
+    expect((await bench.call('GET', `/v1/sweeps/${made?.id}`)).body).toEqual({
+      sweep: { ...listed[0], found: [expect.objectContaining({ name: 'test-box1' })] },
+    })
     expect((await bench.call('GET', '/v1/sweeps/sw_none')).body['error']).toBe('not_found')
   })
 

@@ -99,7 +99,7 @@ it.each([
 ])('stores the output of a detached command if dd %s', (_, dd) => {
   sh(`echo '${dd}' > bin/dd; chmod +x bin/dd`)
   const script = `PATH=$PWD/bin:$PATH job=$PWD/there/job
-    sh -c "$1" start $job $job '' 'id seq' {} stay synced seq 3; sh -c "$2" read $job $job '' 0 none 300; sh -c "$2" read $job $job '' 0 0 0`
+    sh -c "$1" start $job $job '' 'id seq' {} stay synced any seq 3; sh -c "$2" read $job $job '' 0 none 300; sh -c "$2" read $job $job '' 0 0 0`
   expect(String(execFileSync('sh', ['-ec', script, 'sh', startScript, readScript], { cwd: root, input: '' }))).toMatch(/\n1\n2\n3\n$/)
 })
 
@@ -109,8 +109,8 @@ it.runIf(canMount)('keeps the later output and the status of a detached command 
   const fill = 'cat /dev/zero > there/fill 2> /dev/null'
   const command = `${fill}; seq 100000; rm there/fill; echo; echo later; until grep -q later there/job/out.0 || [ ! -d there ]; do sleep 0.05; done; ${fill}; exit 3`
   const script = `mount -t tmpfs -o size=1m none there; job=$PWD/there/job
-    sh -c "$1" start $job $job '' 'id sh' {} stay synced sh -c "$3"; sh -c "$2" read $job $job '' 0 none 300; sh -c "$2" read $job $job '' 0 0 0 | tail -n 1
-    sh -c "$1" start $job-2 $job-2 '' 'id sh' {} stay synced true 2>&1 || echo $?`
+    sh -c "$1" start $job $job '' 'id sh' {} stay synced any sh -c "$3"; sh -c "$2" read $job $job '' 0 none 300; sh -c "$2" read $job $job '' 0 0 0 | tail -n 1
+    sh -c "$1" start $job-2 $job-2 '' 'id sh' {} stay synced any true 2>&1 || echo $?`
   const output = execFileSync('unshare', ['-rm', 'sh', '-ec', script, 'sh', startScript, readScript, command], { cwd: root, input: '' })
   expect(output.toString()).toMatch(/^ended 3 \d+ 0 0 dropped id sh\nlater\n.*No space left.*\n73\n$/)
 })

@@ -46,7 +46,7 @@ it('shows a plan, takes a hold and an approval, and explains what became of each
   expect(await out('plans')).toMatch(/waiting +default@/)
   expect(await out('swarm explain keep')).toContain('leasehold hold add')
   await out(`hold add swarm/${w.fake.clusterId}/keep --reason needed`)
-  expect(await out(command)).toContain('Approved 2 removals')
+  expect(await out(command)).toContain('Approved 1 removal.')
   await w.pass()
   expect(await out('admin removals')).toMatch(/SWARM RELEASE.*\n.* shop /)
   expect(await out('receipt shop')).toContain('leasehold swarm explain')

@@ -27,7 +27,7 @@ it('spares a saved disk in every sentence, and names it once its machine is gone
   const text = async () => (await forecast(e, box.lease.id)).summary.join(' ')
   expect(await text()).toContain('destroyed with its disk')
   box.turnFlagOff()
-  const spared = /destroyed with any disk that is not saved .* will not delete the saved disk/
+  const spared = /destroyed, leaving disk .* will not delete the saved disk/
   expect(await text()).toMatch(spared)
   const lift = box.labelMachine('DoNotDelete', 'true')
   await e.end(box.lease.id)
