@@ -98,9 +98,9 @@ eachStore('a plan that exceeded a limit', (open) => {
     }
   })
 
-  it('needs no approval once it fits, if that was the daily limit', async () => {
+  it('still needs approval once it fits, if it was larger than the whole daily limit', async () => {
     const w = await exceeded({ perSweep: 10, perDay: 2 })
     await w.hold()
-    expect([w.plan.state, await w.left(), await w.waiting()]).toEqual(['waiting', 1, []])
+    expect([w.plan.state, await w.left(), (await w.waiting()).length]).toEqual(['waiting', 3, 1])
   })
 })
