@@ -15,6 +15,8 @@ export const dashboardSettings = {
   LEASEHOLD_LIMIT_PER_SWEEP: '1',
 }
 
+const lagMs = 60_000
+
 const owners = {
   ci: ['build-4812', 'build-4813', 'e2e-checkout', 'nightly-load'],
   ana: ['debug-flaky-test', 'gpu-bench'],
@@ -65,12 +67,14 @@ export const populate = async (stage: Stage, labels: Record<string, string> = { 
   // A create that succeeds but reports an error, in an account whose listings lag, leaves its first machine behind.
   const anywhere = { page: null, location: null, kind: null }
   cloud.addFault({ operation: 'create', effect: 'error-after', count: 2, lengthMs: null, ...anywhere })
-  cloud.addFault({ operation: 'list', effect: 'lag', count: null, lengthMs: 60_000, ...anywhere })
+  cloud.addFault({ operation: 'list', effect: 'lag', count: null, lengthMs: lagMs, ...anywhere })
   await Promise.all(['deploy-test', 'migration-check'].map((slug) => lease({ slug, labels, createAttemptID: `cat_${hex(16)}` })))
   cloud.clearFaults()
   cloud.close()
   await stage.ask('/v1/fleets', { name: 'runners', backend: 'cloud', size: 3 })
-  for (let tries = 0; tries < 120; tries++) {
+  // An earlier sweep could list only one orphan, which would then be deleted alone, within the limit.
+  await pause(lagMs)
+  for (let tries = 0; tries < 60; tries++) {
     await pause(1000)
     await stage.ask<{ sweeps: SweepView[] }>('/v1/sweeps', { backend: 'cloud' })
     const { plans } = await stage.ask<{ plans: PlanView[] }>('/v1/plans?state=waiting')
