@@ -1,5 +1,5 @@
 /** Every view of an orphan names its backstop, and `explain` answers for the state after an action without changing anything. */
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { addHold, createFleet, getSweep, removeHold } from '../../src/engine/admin/index.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
@@ -97,6 +97,9 @@ it('says that a retained machine keeps running after its hold, and that an ended
   await releaseLease(e.engine.context, root, ended.lease.id, {})
   await drain(e.engine)
   expect(await forecast(e, kept.lease.id, { afterLift: holds[0].id })).toMatchObject({ standing: 'retained', deletion: null })
+  // The preview's transaction begins later than the request.
+  const requestedAt = (await e.store.now()) - 5
+  vi.spyOn(e.engine.context.store, 'now').mockResolvedValue(requestedAt)
   expect((await forecast(e, ended.lease.id, { afterLift: holds[1].id })).summary[0]).toBe('Will be deleted at once.')
 })
 

@@ -34,19 +34,22 @@ class RolledBack<T> extends Error {
 }
 
 /** Runs `read` on the records as they would be right after the action. */
-export const readAfter = <T>(
+export const readAfter = async <T>(
   context: EngineContext,
   actor: Actor,
   key: string,
   action: Action,
-  read: (session: Session) => Promise<T>,
+  read: (session: Session, now: number) => Promise<T>,
 ): Promise<T> => {
-  if (!isAction(action)) return context.store.read(read)
+  if (!isAction(action)) {
+    const now = await context.store.now()
+    return context.store.read((session) => read(session, now))
+  }
   // Without the feed, no observer sees the action's events.
   const preview = context.store.write(async ({ feed: _feed, ...tx }) => {
     if (action.afterLift !== undefined) await lift(tx, actor, action.afterLift)
     if (action.afterStop !== undefined) await writeStop(context, tx, actor, key, action.afterStop === 'delete' ? { delete: true } : {})
-    throw new RolledBack(await read(tx))
+    throw new RolledBack(await read(tx, tx.now))
   })
   return preview.catch((error: unknown) => {
     if (error instanceof RolledBack) return error.value as T

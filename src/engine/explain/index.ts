@@ -238,10 +238,9 @@ export const explainSubject = async (
 ): Promise<{ explained: Explained; ref: string | null; now: number }> => {
   requireFull(actor)
   const { recordsOnly } = options
-  const now = await context.store.now()
-  const { named, explained } = await readAfter(context, actor, key, options, async (session) => {
-    const found = await resolveKeyOrEnded(session, actor, key, now, 'explain')
-    return { named: found, explained: await explainNamed(session, context, actor, found, now) }
+  const { named, explained, now } = await readAfter(context, actor, key, options, async (session, at) => {
+    const found = await resolveKeyOrEnded(session, actor, key, at, 'explain')
+    return { named: found, explained: await explainNamed(session, context, actor, found, at), now: at }
   })
   if (explained) {
     if (!visible(actor, explained)) throw notFound(key, '')
