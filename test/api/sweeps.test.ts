@@ -22,18 +22,18 @@ eachStore('sweeps over HTTP', (open) => {
   }
 
   /** An orphan: its lease has ended, its box was gone and is back. */
-  const orphan = async (): Promise<{ id: string; key: string }> => {
+  const orphan = async (): Promise<{ id: string; key: string; slug: string }> => {
     const { lease } = await bench.lease({ ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     const box = bench.provider.boxes.get(lease.cloudID ?? '') as ListedResource
     await releaseLease(bench.engine.context, root, lease.id, {})
     await until(async () => (await bench.call('GET', `/v1/leases/${lease.id}`)).body['lease'].cleanup.state === 'gone', 'it is gone')
     bench.provider.boxes.set(box.resource.nativeId, box)
-    return { id: lease.id, key: `process/${lease.location}/${lease.cloudID}` }
+    return { id: lease.id, key: `process/${lease.location}/${lease.cloudID}`, slug: lease.slug }
   }
 
   test('a requested sweep returns its report, which can be listed and read', async () => {
     await start()
-    const { key } = await orphan()
+    const { key, slug } = await orphan()
     const { status, body } = await sweep()
     expect(status).toBe(200)
     expect(body.sweeps).toMatchObject([
@@ -43,7 +43,7 @@ eachStore('sweeps over HTTP', (open) => {
     const listed = (await bench.call<{ sweeps: SweepView[] }>('GET', '/v1/sweeps?backend=local&project=default&limit=5')).body.sweeps
     expect(listed).toEqual([{ ...made, orphans: null }])
     expect((await bench.call('GET', `/v1/sweeps/${made?.id}`)).body).toEqual({
-      sweep: { ...listed[0], found: [expect.objectContaining({ name: 'test-box1' })] },
+      sweep: { ...listed[0], found: [expect.objectContaining({ name: slug })] },
     })
     expect((await bench.call('GET', '/v1/sweeps/sw_none')).body['error']).toBe('not_found')
   })
