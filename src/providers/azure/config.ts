@@ -1,4 +1,4 @@
-/** The settings of an `azure` backend. `docs/guide/azure.md` describes each. */
+/** The settings of an `azure` backend. `docs/reference/providers.md` describes each. */
 import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readMachineSettings, readSizeSettings, type MachineSettings, type SizeSettings } from '../cloud/machines.ts'
 import { ifSet, readSettings, urlFormat, type Format } from '../cloud/settings.ts'

@@ -1,4 +1,4 @@
-/** The settings of a `daytona` backend. `docs/guide/daytona.md` describes each. */
+/** The settings of a `daytona` backend. `docs/reference/providers.md` describes each. */
 import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readSettings, urlFormat, type Format } from '../cloud/settings.ts'
 import { ConfigError, type Timing } from '../contract.ts'

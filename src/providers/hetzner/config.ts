@@ -1,4 +1,4 @@
-/** The settings of a `hetzner` backend. `docs/guide/hetzner.md` describes each. */
+/** The settings of a `hetzner` backend. `docs/reference/providers.md` describes each. */
 import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readMachineSettings, type MachineSettings } from '../cloud/machines.ts'
 import { readSettings, urlFormat, type Format } from '../cloud/settings.ts'

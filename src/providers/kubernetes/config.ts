@@ -1,4 +1,4 @@
-/** The settings of a `kubernetes` backend. `docs/guide/kubernetes.md` describes each. */
+/** The settings of a `kubernetes` backend. `docs/reference/providers.md` describes each. */
 import { isMapping } from '../../lib/mapping.ts'
 import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readSettings, type Format } from '../cloud/settings.ts'
