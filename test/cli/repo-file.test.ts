@@ -226,7 +226,7 @@ it("init --repo writes a file whose examples, like the guide's, pass the schema 
   expect([readFileSync(join(root, 'other'), 'utf8'), (await run('init --repo')).status]).toEqual(['precious', 2])
   const isValid = new Ajv({ allowUnionTypes: true }).compile(JSON.parse(readFileSync(schema, 'utf8')))
   const text = readFileSync(config, 'utf8')
-  const [, guide] = /```yaml(.*?)```/s.exec(readFileSync(join(import.meta.dirname, '../../docs/guide/repository.md'), 'utf8'))
+  const [, guide] = /```yaml(.*?)```/s.exec(readFileSync(join(import.meta.dirname, '../../docs/reference/repository.md'), 'utf8'))
   for (const example of [text, text.slice(text.indexOf('\n\n')).replaceAll(/^# /gm, ''), guide]) {
     write(example)
     expect([isValid(parse(example)), (await run('warmup')).status]).toEqual([true, 0])
