@@ -39,19 +39,19 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   localBackend: { flag: null, text: 'Create the `process` backend `local` at the first start.' },
   backends: {
     flag: null,
-    text: 'A mapping of names to [declared backends](../guide/operating.md#backends-and-pools); as JSON in the variable.',
+    text: 'A mapping of names to [declared backends](../guide/operating.md#the-configuration-file); as JSON in the variable.',
   },
   fleets: {
     flag: null,
-    text: 'A mapping of names to [declared pools](../guide/operating.md#backends-and-pools); as JSON in the variable.',
+    text: 'A mapping of names to [declared warm pools](../guide/operating.md#the-configuration-file); as JSON in the variable.',
   },
   projects: {
     flag: null,
-    text: 'A mapping of names to [declared projects](../guide/operating.md#projects-and-sweeps); as JSON in the variable.',
+    text: 'A mapping of names to [declared projects](../guide/operating.md#the-configuration-file); as JSON in the variable.',
   },
   sweeps: {
     flag: null,
-    text: 'The [mode, interval and grace period](../guide/operating.md#projects-and-sweeps) of sweeps, and their [`policyLabels`](../concepts/sweeps.md#keep-labels) †; as JSON in the variable.',
+    text: 'The [mode, interval and grace period](#sweeps) of sweeps, and their [`policyLabels`](deletion.md#keep-labels) †; as JSON in the variable.',
   },
   logLevel: { flag: '--log-level', text: 'The minimum log level: trace, debug, info, warn, error or silent.' },
   eventsTtlSeconds: {
@@ -77,7 +77,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   leaseCheckSeconds: { flag: null, text: 'How often the machines of active leases are checked, in every sweep mode.' },
   autoCleanup: {
     flag: null,
-    text: "In direct mode, how long a stopped Docker or `process` box [waits](../reference/direct.md#waiting-rules) for its deletion, or `off`. Default: a week for a work tree's box, else an hour. A duration replaces both. `off` also stops the [watcher](../reference/direct.md#the-watcher) of cloud machines.",
+    text: "In direct mode, how long a stopped Docker or `process` box [waits](direct.md) for its deletion, or `off`. Default: a week for a work tree's box, else an hour. A duration replaces both. `off` also stops the [watcher](direct.md) of cloud machines.",
   },
   synchronousFailover: {
     flag: null,
@@ -87,7 +87,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   project: { flag: '--project', text: "The project for new leases. Default: the token's project, else `default`." },
   appsetFile: {
     flag: '--appset-file',
-    text: 'The [app set](../guide/swarm.md#declare-applications) file; must be readable at startup. Set at most one of `appsetFile`, `appsetDir` and `appsetRepo`.',
+    text: 'The [app set](applications.md#app-set) file; must be readable at startup. Set at most one of `appsetFile`, `appsetDir` and `appsetRepo`.',
   },
   appsetDir: { flag: '--appset-dir', text: 'A folder to which another process publishes the app set.' },
   appsetRepo: {
@@ -120,7 +120,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   providerPackages: {
     flag: null,
-    text: 'A list of [packages that add providers](provider-contract.md#in-another-package). A `leasehold.yml` in the working directory may set it only if `--config` names that file.',
+    text: 'A list of [packages that add providers](provider-contract.md). A `leasehold.yml` in the working directory may set it only if `--config` names that file.',
   },
   publicUrl: {
     flag: null,
@@ -132,7 +132,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   notifications: {
     flag: null,
-    text: 'A mapping of names to [notification targets](../guide/monitoring.md#notifications); as JSON in the variable.',
+    text: 'A mapping of names to [notification targets](coordinator.md#notifications); as JSON in the variable.',
   },
   oidc: { flag: null, text: 'A mapping of names to [OIDC issuers](../guide/oidc.md) for CI and sign-in; as JSON in the variable.' },
   runners: { flag: null, text: 'A mapping of names to [sets of GitHub Actions runners](../guide/runners.md); as JSON in the variable.' },
@@ -150,16 +150,16 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   gitCredentials: {
     flag: '--git-credentials',
-    text: 'A file of [repository credentials](../guide/swarm.md#connect-to-git), read at startup.',
+    text: 'A file of [repository credentials](../guide/swarm.md#go-into-production), read at startup.',
   },
   gitKnownHosts: { flag: '--git-known-hosts', text: 'A `known_hosts` file with the pinned keys of SSH remotes.' },
   sopsAgeKeyFile: {
     flag: '--sops-age-key-file',
-    text: 'The age key that decrypts [SOPS files](../concepts/applications.md#encrypt-with-sops).',
+    text: 'The age key that decrypts [SOPS files](../guide/swarm.md#configs-and-secrets).',
   },
   webhookSecretFile: {
     flag: '--webhook-secret-file',
-    text: 'A file with the secret of the [push webhook](../guide/swarm.md#sync-on-push). Without it the webhook is off.',
+    text: 'A file with the secret of the [push webhook](../guide/swarm.md#go-into-production). Without it the webhook is off.',
   },
   swarms: {
     flag: '--swarms',
@@ -219,7 +219,7 @@ ${table(
 ## Findings
 
 A finding is one row per open problem. A repeated sighting increments \`timesSeen\`; a change emits \`finding.changed\`.
-See [Review findings](../guide/review.md) for what to do about each. A finding resolves itself only on a read that could have
+The deletion rules say [what to do about each](deletion.md#findings). A finding resolves itself only on a read that could have
 shown its cause, so a failed listing resolves none.
 
 ${table(
@@ -260,7 +260,7 @@ ${table(
 
 Leasehold reads the file that \`--config\` or \`LEASEHOLD_CONFIG\` names, else \`./leasehold.yml\`, else \`~/.config/leasehold/leasehold.yml\`.
 The extension may also be \`.yaml\`. In the working directory's file, the keys marked † need
-[approval](../guide/repository.md#a-leaseholdyml-in-the-working-directory). An unknown key or invalid value exits 2, even if it is overridden.
+[approval](repository.md). An unknown key or invalid value exits 2, even if it is overridden.
 
 | Value | Is read as |
 | --- | --- |
@@ -291,8 +291,17 @@ In a flag or variable, use JSON or a list: \`unix:///var/run/docker.sock,west=ss
 
 ## Sweeps
 
-Set these in the environment of \`serve\`. The most common also have [file keys](../guide/operating.md#projects-and-sweeps). \`leasehold status\` shows the values in effect. \`<PROVIDER>\` is the provider's
-name in capitals, and its variable overrides the global one.
+\`\`\`yaml
+sweeps:
+  mode: delete               # report, approve, delete or off
+  interval: 1h
+  grace: 2h
+  providers:
+    aws: { mode: report }
+\`\`\`
+
+A variable in the environment of \`serve\` overrides the matching key; \`<PROVIDER>\` is the provider's name in capitals. A provider's value then overrides
+the general one, unless the general mode is \`off\`. \`leasehold status\` shows the values in effect.
 
 ${table(
   ['Variable', 'Default', 'Description'],
@@ -302,12 +311,32 @@ ${table(
 
 ## Rates
 
-These environment variables set fixed [rate limits](../guide/operating.md#rates). Leasehold also backs off whenever a provider throttles.
+These environment variables set fixed [rate limits](coordinator.md#rates). Leasehold also backs off whenever a provider throttles.
 
 ${table(
   ['Variable', 'Default', 'Description'],
   rateVariables(['<provider>']).map((one) => [code(one.name.replace('__PROVIDER__', '_<PROVIDER>_')), one.fallback, one.text]),
 )}
+## Input limits
+
+| Input | Size | Nesting |
+| --- | --- | --- |
+| App sets, release, values and Compose files, rendered templates, chart indexes | 4 MiB | 100 levels |
+| \`leasehold.yml\`, \`.leasehold.yml\` | 256 KiB | 100 levels |
+| \`.env\` files | 1 MiB, with a [smaller limit](transfer.md) for their variables | |
+| API bodies, except push webhooks | 256 KiB, else status 413 | 100 levels, else status 400 |
+
+A YAML file may have 500,000 tokens (about 80,000 lines), and 10,000 anchors and aliases. With aliases expanded, one application's files may have 500,000 values
+and 32 million characters together. A service counts as 100 values and a port as 5, and a file counts each time that it is referenced. Variables may add 4 million characters to a file.
+
+A lease or warm pool may have 32 labels, with 63 characters for a key and 256 for a value. A requested slug may have 100 characters, which are shortened to 41.
+A reason may have 500, a token's name 63, and the name of a project, backend or warm pool 39.
+
+YAML and \`.env\` files may be UTF-8, or UTF-16 with a byte order mark, and have LF, CRLF or CR line ends. Comments may be in Latin-1. A NUL character is an error,
+and so is an undecodable byte or U+FFFD in a key or value. API bodies are UTF-8.
+
+Outside Compose files, durations take \`ms\`, \`s\`, \`m\`, \`h\`, \`d\` and \`w\`, in any case or spelled out: \`1h30m\`, \`2H\`, \`30 min\`. \`1M\` is rejected as ambiguous.
+
 ## Other variables
 
 | Variable | Purpose |
@@ -316,7 +345,7 @@ ${table(
 | \`NO_COLOR\` | Disables colour |
 | \`LEASEHOLD_NODE\` | The Node.js binary that \`bin/leasehold\` starts with in a checkout |
 | \`LEASEHOLD_DOCKER_HOST\` | The default Engine for \`docker\` backends, and for applications if \`swarms\` is unset. For TCP, set the TLS files on the backend or in \`swarms\` |
-| \`LEASEHOLD_PROCESS_MODE\` | The default \`mode\` for [\`process\` backends](providers.md#process) |
+| \`LEASEHOLD_PROCESS_MODE\` | The default \`mode\` for [\`process\` backends](providers.md) |
 
 Commands in a box receive \`LEASEHOLD_LEASE_TOKEN\`, \`LEASEHOLD_LEASE_ID\`, and the tags \`LEASEHOLD_REF\`, \`LEASEHOLD_INSTALLATION\` and \`LEASEHOLD_ATTEMPT\`.
 `
