@@ -1,4 +1,4 @@
-import { existsSync, globSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { allHelp, helpOf, subcommandsIn } from '../../scripts/command-reference.ts'
@@ -157,6 +157,77 @@ describe('the documents', () => {
     // Concatenated, so that this file does not contain the string it searches for.
     expect(deadTests(text.replace('no such', 'no'.concat('t one such')))).toHaveLength(1)
     expect(commandsIn(text)).toEqual(['dance'])
+  })
+})
+
+/** The pages that a source or deployment file names, as paths with any anchor. `"Heading" in ${manualPage(…)}` names an anchor too. */
+const pagesNamedIn = (text: string): string[] => [
+  ...Array.from(text.matchAll(/(?:"([^"]+)" in \$\{)?manualPage\('([^']+)'\)/g), ([, heading, page]) =>
+    heading === undefined ? `docs/${page}` : `docs/${page}#${anchorsOf(`# ${heading}`)[0]}`,
+  ),
+  ...(text.match(/\bdocs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []),
+]
+
+const deadPages = (text: string): string[] => pagesNamedIn(text).flatMap((page) => deadLinks('README.md', `](${page})`))
+
+describe('messages, alerts and deployment files', () => {
+  it('name only pages and headings that exist', () => {
+    const files = globSync(['src/**/*.ts', 'deploy/**', 'Dockerfile'], { cwd: root }).filter((file) => statSync(join(root, file)).isFile())
+    const naming = files.filter((file) => pagesNamedIn(read(file)).length > 0)
+    expect(naming).toEqual(expect.arrayContaining(['Dockerfile', 'deploy/prometheus-rules.yaml', 'src/providers/aws/config.ts']))
+    expect(naming.filter((file) => read(file).includes('manualPage(')).length).toBeGreaterThan(3)
+    expect(naming.flatMap((file) => deadPages(read(file)).map((page) => `${file}: ${page}`))).toEqual([])
+  })
+
+  it('would not hide a missing page or heading', () => {
+    const call = (page: string): string => `\${manualPage('${page}')}`
+    expect(deadPages(`"Back up" in ${call('guide/backup.md')}, docs/guide/alerts.md#leaseholddown`)).toEqual([])
+    expect(deadPages(`${call('none.md')}, "No such" in ${call('guide/backup.md')}. See docs/gone.md, docs/guide/alerts.md#x`)).toEqual([
+      'docs/none.md',
+      'docs/guide/backup.md#no-such',
+      'docs/gone.md',
+      'docs/guide/alerts.md#x',
+    ])
+  })
+})
+
+/** The most words, as `wc -w` counts them, in each part of the manual and in one of its pages. Shorten a page before you raise these. */
+const budgets = {
+  readme: { total: 750, page: 750 },
+  guides: { total: 21_000, page: 1400 },
+  reference: { total: 37_500, page: 6000 },
+  contributors: { total: 5000, page: 1900 },
+}
+
+const partOf = (file: string): keyof typeof budgets => {
+  if (file === 'README.md') return 'readme'
+  if (/\/(provider-contract|testing|performance)\.md$/.test(file)) return 'contributors'
+  return /^docs\/(reference\/|glossary|guide\/(migrate|upgrade))/.test(file) ? 'reference' : 'guides'
+}
+
+/** The pages and parts that exceed their budget, each with its size. */
+const overBudget = (texts: readonly (readonly [file: string, text: string])[]): string[] =>
+  Object.entries(budgets).flatMap(([part, { total, page }]) => {
+    const sizes = texts.filter(([file]) => partOf(file) === part).map(([file, text]) => ({ file, words: text.match(/\S+/g)?.length ?? 0 }))
+    const sum = sizes.reduce((words, one) => words + one.words, 0)
+    const long = sizes.filter(({ words }) => words > page).map(({ file, words }) => `${file}: ${words}`)
+    return sum > total ? [...long, `${part}: ${sum}`] : long
+  })
+
+describe('the manual', () => {
+  it('stays within its word budgets', () => {
+    const generated = pages()
+    const written = documents.filter((file) => /^(README|docs\/(?!examples\/))/.test(file) && !(file in generated))
+    expect(new Set(written.map(partOf))).toEqual(new Set(Object.keys(budgets)))
+    expect(overBudget(written.map((file) => [file, read(file)]))).toEqual([])
+  })
+
+  it('would be over budget with one long page, or with many short ones', () => {
+    const { page, total } = budgets.guides
+    const guide = (words: number) => ['docs/guide/a.md', 'word '.repeat(words)] as const
+    expect(overBudget([guide(page)])).toEqual([])
+    expect(overBudget([guide(page + 1)])).toEqual([`docs/guide/a.md: ${page + 1}`])
+    expect(overBudget([...Array.from({ length: total / 100 }, () => guide(100)), guide(1)])).toEqual([`guides: ${total + 1}`])
   })
 })
 
