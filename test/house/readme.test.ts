@@ -70,7 +70,8 @@ withOwnDocker('the opening', () =>
     // test/rehearsal/local.test.ts covers the proof.
     expect(otherCommands).toEqual([expect.stringMatching(/^npm test +#/)])
     const local = `${/`(export PATH.*?)`/.exec(readme)[1]}\n${firstRun}\n`
-    const docker = `cd ~/my-app\n${/`(leasehold init --repo .*?)`/.exec(readme)[1]}\ncd -`
+    const [, init, job] = /`(leasehold init --repo .*?)` and `(.*?)`/.exec(readme)
+    const docker = `cd ~/my-app\n${init}\n${job}\ncd -`
     const [, start, trial, quoted, ...untested] = steps
     expect(untested).toEqual([])
     const [{ host }, port] = [await dockerEngine(), await freePort()]
