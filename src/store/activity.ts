@@ -1,16 +1,17 @@
-/** Counts by hour. Each map is keyed by the start of the hour. */
+/** Counts by hour. `since` and each map's keys are the starts of hours. */
 import { sql } from 'kysely'
 import type { Session } from './store.ts'
 
 export const hourMs = 3_600_000
 
-const hourOf = (column: string) => sql<number>`${sql.ref(column)} / ${sql.lit(hourMs)}`.as('hour')
+/** The expression of the indexes `leases_hours` and `removals_hours`. */
+const hourOf = (column: string) => sql<number>`${sql.ref(column)} / ${sql.lit(hourMs)}`
 
 export const leasesByHour = async ({ db }: Session, project: string | null, since: number): Promise<Map<number, number>> => {
   const rows = await db
     .selectFrom('leases')
-    .select([hourOf('created_at'), db.fn.countAll().as('count')])
-    .where('created_at', '>=', since)
+    .select([hourOf('created_at').as('hour'), db.fn.countAll().as('count')])
+    .where(hourOf('created_at'), '>=', since / hourMs)
     .$if(project !== null, (query) => query.where('project', '=', project as string))
     .groupBy('hour')
     .execute()
@@ -27,8 +28,9 @@ export const deletionsByHour = async ({ db }: Session, project: string | null, s
   const took = sql<number>`gone_at - opened_at`
   const rows = await db
     .selectFrom('removals')
-    .select([hourOf('gone_at'), db.fn.countAll().as('count'), db.fn.avg(took).as('mean'), db.fn.max(took).as('longest')])
-    .where('gone_at', '>=', since)
+    .select([hourOf('gone_at').as('hour'), db.fn.countAll().as('count'), db.fn.avg(took).as('mean'), db.fn.max(took).as('longest')])
+    .where('gone_at', 'is not', null)
+    .where(hourOf('gone_at'), '>=', since / hourMs)
     .$if(project !== null, (query) => query.where('project', '=', project as string))
     .groupBy('hour')
     .execute()

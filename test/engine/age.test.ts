@@ -2,6 +2,7 @@
 import { sql, type CompiledQuery } from 'kysely'
 import { afterEach, expect, it } from 'vitest'
 import { getPlan, listBackends, readStatus, runDoctor } from '../../src/engine/admin/index.ts'
+import { readActivity } from '../../src/engine/admin/health/activity.ts'
 import { compactOld, defaultRetain } from '../../src/engine/background/retention.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { listMachines } from '../../src/engine/explain/machines.ts'
@@ -145,6 +146,19 @@ eachStore('a database with a long history', (open) => {
       expect(await readReceipt(context, root, w.ended.id)).toMatchObject({ whole: true })
     }
     expect(await slowQueries(w.store, reads)).toEqual([])
+  })
+
+  it('is counted from indexes by status and the activity chart, and not read for a cloud id', async ({ skip }) => {
+    const { store, engine, ended } = await aged()
+    skip(store.dialect === 'postgresql', 'PostgreSQL chooses by its statistics')
+    const reads = async (): Promise<void> => {
+      await readStatus(engine.context, root, { version: 'test', expiryPaused: null })
+      await readActivity(engine.context, root, 24)
+      await explainKey(engine.context, root, ended.cloudID, new AbortController().signal)
+    }
+    const indexes = ['leases_states', 'instances_states \\(state=', 'instances_states$', 'leases_hours', 'removals_hours']
+    for (const index of indexes) expect(await slowQueries(store, reads, new RegExp(index, 'm')), index).not.toEqual([])
+    expect(await slowQueries(store, reads, /no_such_index/)).toEqual([])
   })
 
   it.each([null, 'default'])('is not scanned for rare events, in project %s', async (project) => {

@@ -188,6 +188,8 @@ const withCompanion = async (session: Session, actor: Actor, nativeId: string): 
     .selectAll('attempts')
     .select('instances.provider')
     .where('instances.state', 'in', ['provisioning', 'idle', 'busy'])
+    // The condition of the index `instances_states`.
+    .where(sql<boolean>`instances.state <> ''`)
     .where(mentions('attempts.members', nativeId))
     .execute()
   return rows.flatMap((attempt) => {

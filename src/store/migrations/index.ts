@@ -47,6 +47,7 @@ import { ttlWarning } from './0045-ttl-warning.ts'
 import { backendHealth } from './0046-backend-health.ts'
 import { minimumVersion } from './0047-minimum-version.ts'
 import { dailyReads } from './0048-daily-reads.ts'
+import { counts } from './0049-counts.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -98,4 +99,5 @@ export const migrations: readonly Migration[] = [
   backendHealth,
   minimumVersion,
   dailyReads,
+  counts,
 ]

@@ -23,12 +23,13 @@ import { readReviewQueue } from './review-queue.ts'
 import { countUntracked } from './untracked.ts'
 import { countExpiredActive } from '../../../store/running.ts'
 
-const countByState = async (session: Session, table: QueueTable, project: string | null): Promise<Record<string, number>> => {
-  const where = project === null ? sql`` : sql`where project = ${project}`
+/** `state <> ''` is the condition of the indexes `leases_states` and `instances_states`. */
+const countByState = async (session: Session, table: 'leases' | 'instances', project: string | null): Promise<Record<string, number>> => {
+  const mine = project === null ? sql`` : sql`and project = ${project}`
   const { rows } = await sql<{
     state: string
     n: number
-  }>`select state, count(*) as n from ${sql.table(table)} ${where} group by state order by state`.execute(session.db)
+  }>`select state, count(*) as n from ${sql.table(table)} where state <> '' ${mine} group by state order by state`.execute(session.db)
   return Object.fromEntries(rows.map((row) => [row.state, Number(row.n)]))
 }
 
