@@ -2,6 +2,7 @@
  * Answers a command's requests inside its own process, so that one command works with and without a coordinator. Leases go to the direct door. Records and
  * safety switches go through the API's own routes, which are loaded only then and listen on nothing.
  */
+import { listBackends } from '../../engine/admin/backends/backends.ts'
 import { restartToEnter } from '../../engine/direct/restart.ts'
 import type { DirectRuntime } from '../../engine/direct/runtime.ts'
 import { postponeForRetention } from '../../engine/backstop/warnings.ts'
@@ -101,6 +102,9 @@ export const directClient = (
 
   const route = async (method: Method, path: string, options: CallOptions): Promise<Answer<unknown>> => {
     if (method === 'GET' && path === '/v1/leases') return { status: 200, body: { leases: await list(runtime, options) } }
+    // A run reads the backends to find the default, and loading the routes would double its time.
+    if (method === 'GET' && path === '/v1/backends' && givenIn(options).length === 0)
+      return { status: 200, body: { backends: await listBackends({ ...runtime.context, direct: true }, runtime.actor) } }
     const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|extend|heartbeat|release|runs))?$/.exec(path) ?? []
     if (key !== undefined) {
       const stops = action === 'release' || options.query?.['for'] === 'stop'
