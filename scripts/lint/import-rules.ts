@@ -13,12 +13,12 @@ const mayImport: Record<string, readonly string[]> = {
   guard: ['lib', 'model'],
   telemetry: ['lib', 'model'],
   engine: ['lib', 'model', 'store', contract],
-  prune: ['lib', 'model', 'store', 'engine', 'providers/swarm'],
-  api: ['lib', 'model', 'store', 'providers', 'guard', 'telemetry', 'engine', 'prune'],
+  swarm: ['lib', 'model', 'store', 'engine', contract],
+  api: ['lib', 'model', 'store', 'providers', 'guard', 'telemetry', 'engine', 'swarm'],
   plugin: ['lib', 'model', 'guard', 'providers'],
   client: ['lib', 'model'],
   box: ['lib', 'model', 'store', 'client', registry, 'providers/*/enter.ts'],
-  leasing: ['lib', 'model', 'store', 'client', 'box', registry, 'prune/yaml.ts'],
+  leasing: ['lib', 'model', 'store', 'client', 'box', registry],
   'leasing/direct': ['guard', 'engine', 'api'],
   library: ['lib', 'model', 'client', 'box', 'leasing'],
   runners: ['lib', 'model', 'telemetry', 'client', 'box', 'leasing'],
@@ -29,7 +29,7 @@ const mayImport: Record<string, readonly string[]> = {
     'guard',
     'telemetry',
     'engine',
-    'prune',
+    'swarm',
     'client',
     'box',
     'leasing',
@@ -98,6 +98,8 @@ const whyNotFile = (from: string, to: string): string | null => {
     const isShared = other === 'cloud' || (isIn(from, contract) && other === 'contract') || isIn(from, registry)
     return other === null || other === providerOf(from) || isShared ? null : 'a provider must not import another provider'
   }
+  if (isIn(from, 'swarm/model'))
+    return ['lib', 'model', 'swarm/model'].some((place) => isIn(to, place)) ? null : `swarm/model must not import ${to}`
   if (own === null || own === target) return null
   const allowed = Object.entries(mayImport).flatMap(([place, targets]) => (isIn(from, place) ? targets : []))
   return allowed.some((place) => isIn(to, place)) ? null : `${own} must not import ${to}`
@@ -105,7 +107,8 @@ const whyNotFile = (from: string, to: string): string | null => {
 
 const whyNotPackage = (from: string, name: string): string | null => {
   if (name === 'typebox' && !isIn(from, 'api')) return 'typebox is slow to load, so only api may import it'
-  if (isIn(from, 'model') && name.startsWith('node:')) return 'model is pure: take what it needs as an argument'
+  const isModel = isIn(from, 'model') || isIn(from, 'swarm/model')
+  if (isModel && name.startsWith('node:')) return 'model is pure: take what it needs as an argument'
   const isHeavy = /^(fastify|@fastify|kysely|pg|pino)$/.test(name)
   const startsQuickly = ['cli', 'leasing', 'library'].some((place) => isIn(from, place)) && !isIn(from, 'cli/serve')
   return isHeavy && startsQuickly ? 'only serve loads the packages of the server' : null

@@ -69,7 +69,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'freeze', summary: 'Pause or resume all deletions', direct: true, load: () => import('./freeze.ts') },
     { name: 'cleanup', summary: 'Delete expired boxes in direct mode (no coordinator)', direct: true, load: () => import('./cleanup.ts') },
   ],
-  'Swarm:': [{ name: 'swarm', summary: 'Deploy and prune Docker Swarm applications (GitOps)', load: () => import('./prune/index.ts') }],
+  'Swarm:': [{ name: 'swarm', summary: 'Deploy and prune Docker Swarm applications (GitOps)', load: () => import('./swarm/index.ts') }],
   'Operate:': [
     {
       name: 'init',

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import type { RemovalView } from '../model/wire/removals.ts'
-import type { PruneItemView, PruneStatusView } from '../prune/wire.ts'
+import type { PruneItemView, PruneStatusView } from '../swarm/wire.ts'
 import { define as defineSingle } from './removal.ts'
 import { act, type Cli } from './support/cli.ts'
 import { messageOf } from './support/errors.ts'

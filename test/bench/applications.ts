@@ -4,8 +4,8 @@
  * comparing and writing the status.
  */
 import { openStore } from '../../src/store/open.ts'
-import { observe, recordsIn } from '../../src/prune/apply/observe.ts'
-import { createSwarm } from '../../src/providers/swarm/index.ts'
+import { observe, recordsIn } from '../../src/swarm/apply/observe.ts'
+import { createSwarm } from '../../src/swarm/docker/index.ts'
 import { pruneController, pruneScratch, releaseFile, stopClock } from '../support/prune-world.ts'
 import { FakeSwarm } from '../support/swarm-engine.ts'
 import { median, type BenchDatabase, type Row } from './shared.ts'

@@ -30,7 +30,7 @@ const packagesOf = (modules: string[]): string[] => {
 
 describe('what the command line loads', () => {
   it('is only commander, except for serve and direct mode: no server, no database driver', () => {
-    const commands = ['src/cli', 'src/cli/prune', 'src/cli/serve']
+    const commands = ['src/cli', 'src/cli/swarm', 'src/cli/serve']
       .flatMap(files)
       .filter((file) => !/\/serve\/(index|direct.*|admin-token|declared|restore)\.ts$/.test(file))
     expect(

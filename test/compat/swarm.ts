@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'
+import type { EngineCalls, EngineRequest } from '../../src/swarm/docker/index.ts'
 import { FakeSwarm } from '../support/swarm-engine.ts'
 import { startMs } from './clock.ts'
 

@@ -18,7 +18,7 @@ describe('the rooms', () => {
   })
 
   it('leave the time to the caller inside the model (I4)', () => {
-    const wrong = files.filter((file) => file.startsWith('src/model/') && readsClock(file, read(file)))
+    const wrong = files.filter((file) => /^src\/(swarm\/)?model\//.test(file) && readsClock(file, read(file)))
     expect(wrong).toEqual([])
   })
 
@@ -33,7 +33,7 @@ describe('the rooms', () => {
 const samples = [
   ['lib', './x.ts', '../model/x.ts'],
   ['unlisted', './x.ts', '../lib/x.ts'],
-  ['model/deep', '../prune/x.ts', '../../prune/x.ts'],
+  ['model/deep', '../swarm/x.ts', '../../swarm/model/x.ts'],
   ['model', '../lib/x.ts', 'node:fs'],
   ['api', 'typebox/value', '../client/x.ts'],
   ['store', 'kysely', 'typebox/value'],
@@ -41,7 +41,13 @@ const samples = [
   ['engine/fleet', '../provision/x.ts', '../sweep/x.ts'],
   ['engine/sweep', '../record.ts', '../engine.ts'],
   ['engine/unlisted', '../../lib/x.ts', '../record.ts'],
-  ['prune', '../providers/swarm/x.ts', '../providers/docker/x.ts'],
+  ['swarm', '../engine/x.ts', '../providers/docker/x.ts'],
+  ['swarm/model', '../../model/x.ts', '../loop/x.ts'],
+  ['swarm/model', './x.ts', '../../store/x.ts'],
+  ['swarm/model', '../../lib/x.ts', 'node:fs'],
+  ['engine', '../model/swarm/x.ts', '../swarm/model/x.ts'],
+  ['leasing', '../lib/yaml/x.ts', '../swarm/x.ts'],
+  ['api', '../swarm/x.ts', '../box/x.ts'],
   ['providers/process', '../cloud/x.ts', '../docker/x.ts'],
   ['box', '../providers/process/enter.ts', '../providers/process/remove.ts'],
   ['box', '../client/x.ts', '../leasing/x.ts'],
@@ -78,7 +84,7 @@ describe('the linter', () => {
     })
     forms.forEach((form, index) => write(`src/lib/form${index}.ts`, form.replace('X', "'../cli/x.ts'")))
     impure.forEach((expression, index) => {
-      for (const room of ['model', 'engine']) write(`src/${room}/impure${index}.ts`, `export const a = ${expression}\n`)
+      for (const room of ['model', 'swarm/model', 'engine']) write(`src/${room}/impure${index}.ts`, `export const a = ${expression}\n`)
     })
     write('src/lib/cycle-a.ts', "import type { B } from './cycle-b.ts'\nexport interface A {\n  b: B\n}\n")
     write('src/lib/cycle-b.ts', "import type { A } from './cycle-a.ts'\nexport interface B {\n  a: A\n}\n")
@@ -117,6 +123,7 @@ describe('the linter', () => {
   it('keeps clocks, randomness and the process out of the model, and of the model only', () => {
     const caught = (room: string): string[] => impure.filter((_, index) => (findings.get(`src/${room}/impure${index}.ts`) ?? []).length > 0)
     expect(caught('model')).toEqual(impure)
+    expect(caught('swarm/model')).toEqual(impure)
     expect(caught('engine')).toEqual([])
   })
 })

@@ -4,8 +4,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { frameReader } from '../../src/lib/docker/frames.ts'
 import { parseDuration } from '../../src/lib/duration.ts'
-import { parseEnvFile } from '../../src/model/prune/compose/env-file.ts'
-import { substitute } from '../../src/model/prune/interpolate.ts'
+import { parseEnvFile } from '../../src/swarm/model/compose/env-file.ts'
+import { substitute } from '../../src/swarm/model/interpolate.ts'
 import { tarEntries, tarOf } from '../../src/providers/docker/tar.ts'
 
 const seeded = { seed: 23, numRuns: 200 }

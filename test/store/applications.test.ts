@@ -14,7 +14,7 @@ import {
   whileLocked,
   type ApplicationStatus,
   type Holding,
-} from '../../src/store/prune/applications.ts'
+} from '../../src/store/swarm/applications.ts'
 import type { Store } from '../../src/store/store.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
 

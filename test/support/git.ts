@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
-import { memoryTree, type FileTree } from '../../src/prune/file-tree.ts'
-import { openRepository } from '../../src/prune/git/repository.ts'
+import { memoryTree, type FileTree } from '../../src/swarm/file-tree.ts'
+import { openRepository } from '../../src/swarm/git/repository.ts'
 import { removeFolder } from './remove-folder.ts'
 
 export interface TestRepository {

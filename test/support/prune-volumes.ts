@@ -1,5 +1,5 @@
 /** A fake Swarm of three nodes, each with its own Engine, and an application `db` whose volume is on all of them. No job runs here. */
-import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'
+import type { EngineCalls, EngineRequest } from '../../src/swarm/docker/index.ts'
 import { pruneWorld, type WorldOptions } from './prune-sweeps.ts'
 import { releaseFile } from './prune-world.ts'
 import { EngineSaysNo } from './swarm-engine.ts'

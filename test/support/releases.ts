@@ -1,14 +1,14 @@
 /** Releases out of texts: a tree of files in memory, and what becomes of it. */
-import { readAppSet, type Allow, type AppSetResult } from '../../src/model/prune/app-set.ts'
-import type { Compose } from '../../src/model/prune/compose/types.ts'
-import type { Document } from '../../src/model/prune/document.ts'
-import { faultLine, inOrder } from '../../src/model/prune/fault.ts'
-import { readReleaseFile } from '../../src/model/prune/release-file.ts'
-import type { Stamp } from '../../src/model/prune/swarm/stamp.ts'
-import type { ReleaseObjects, ServiceSpec } from '../../src/model/prune/swarm/types.ts'
-import { memoryTree as treeOf, type FileTree } from '../../src/prune/file-tree.ts'
-import { renderRelease, type RenderResult } from '../../src/prune/render-release.ts'
-import { parseYaml } from '../../src/prune/yaml.ts'
+import { readAppSet, type Allow, type AppSetResult } from '../../src/swarm/model/app-set.ts'
+import type { Compose } from '../../src/swarm/model/compose/types.ts'
+import type { Document } from '../../src/lib/yaml/document.ts'
+import { faultLine, inOrder } from '../../src/lib/yaml/fault.ts'
+import { readReleaseFile } from '../../src/swarm/model/release-file.ts'
+import type { Stamp } from '../../src/swarm/model/objects/stamp.ts'
+import type { ReleaseObjects, ServiceSpec } from '../../src/swarm/model/objects/types.ts'
+import { memoryTree as treeOf, type FileTree } from '../../src/swarm/file-tree.ts'
+import { renderRelease, type RenderResult } from '../../src/swarm/render-release.ts'
+import { parseYaml } from '../../src/lib/yaml/parse.ts'
 
 export type Files = Readonly<Record<string, string>>
 

@@ -3,12 +3,12 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 const startFirst = [
   // The longest files mostly wait, so CPU-bound files run beside them.
-  /\/test\/(chaos\/chaos|prune\/sweep\/real-swarm|system\/(image|kubernetes))/,
+  /\/test\/(chaos\/chaos|swarm\/sweep\/real-swarm|system\/(image|kubernetes))/,
   // These start the most processes, which is cheaper while a worker's memory is small.
-  /\/test\/prune\//,
+  /\/test\/swarm\//,
   // The other long files, early enough that no worker is left to finish one alone.
   /\/test\/(system|conformance|dashboard|cli\/boxes)\//,
-  /\/test\/(modes\/|library\/boxes|leasing\/endings|simulation\/prune)/,
+  /\/test\/(modes\/|library\/boxes|leasing\/endings|simulation\/swarm)/,
   /./,
 ]
 

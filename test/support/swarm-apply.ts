@@ -1,9 +1,9 @@
 /** Releases out of Compose texts, applied to a Swarm as the loop does it. */
-import type { ReleaseObjects } from '../../src/model/prune/swarm/types.ts'
-import { recordsIn, observe } from '../../src/prune/apply/observe.ts'
-import { planFor, type PlannedRelease } from '../../src/prune/apply/plan.ts'
-import { applyRelease, type ApplyInput, type ReleaseOutcome } from '../../src/prune/apply/release.ts'
-import type { RecordsContext } from '../../src/prune/records/write.ts'
+import type { ReleaseObjects } from '../../src/swarm/model/objects/types.ts'
+import { recordsIn, observe } from '../../src/swarm/apply/observe.ts'
+import { planFor, type PlannedRelease } from '../../src/swarm/apply/plan.ts'
+import { applyRelease, type ApplyInput, type ReleaseOutcome } from '../../src/swarm/apply/release.ts'
+import type { RecordsContext } from '../../src/swarm/records/write.ts'
 import { rendered, type Files } from './releases.ts'
 
 export interface Declared {

@@ -1,10 +1,10 @@
 /** Controllers on a Swarm, each with a database, a monotonic clock and a nonce of its own unless it is told to share them. */
-import { createSwarm, type EngineCalls } from '../../src/providers/swarm/index.ts'
+import { createSwarm, type EngineCalls } from '../../src/swarm/docker/index.ts'
 import { installationOf } from '../../src/engine/installation/index.ts'
-import { identityOf, ownKeys } from '../../src/prune/controller/identity.ts'
-import { createController, type ControllerSession } from '../../src/prune/controller/session.ts'
-import type { ReclaimContext } from '../../src/prune/controller/reclaim.ts'
-import type { RecordsContext } from '../../src/prune/records/write.ts'
+import { identityOf, ownKeys } from '../../src/swarm/controller/identity.ts'
+import { createController, type ControllerSession } from '../../src/swarm/controller/session.ts'
+import type { ReclaimContext } from '../../src/swarm/controller/reclaim.ts'
+import type { RecordsContext } from '../../src/swarm/records/write.ts'
 import type { Store } from '../../src/store/store.ts'
 
 export interface TestController {

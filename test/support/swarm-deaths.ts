@@ -2,8 +2,8 @@
  * A controller that dies at one call of an apply on a real Swarm. Repeating the apply must give the same result. The suite covers some
  * calls, the soak all.
  */
-import { createSwarm, type EngineCalls, type EngineRequest } from '../../src/providers/swarm/index.ts'
-import { freshSigningKey } from '../../src/prune/records/keys.ts'
+import { createSwarm, type EngineCalls, type EngineRequest } from '../../src/swarm/docker/index.ts'
+import { freshSigningKey } from '../../src/swarm/records/keys.ts'
 import { applyTest, changed, planTest, type Declared } from './swarm-apply.ts'
 import { recordsOn, testContext, unrecorded } from './swarm-releases.ts'
 

@@ -1,10 +1,10 @@
 /**
  * A fake Swarm manager with the behaviour observed on Engine 20.10.24 (API 1.41): case-insensitive unique names of up to 64 characters,
  * versions with compare-and-swap, prefix filters, objects in use, and the Engine's own error messages. It records every call, and can fail,
- * lose a response or kill the caller at any of them. `test/prune/records/real-swarm.test.ts` compares it with a real Engine.
+ * lose a response or kill the caller at any of them. `test/swarm/records/real-swarm.test.ts` compares it with a real Engine.
  */
 import { randomUUID } from 'node:crypto'
-import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'
+import type { EngineCalls, EngineRequest } from '../../src/swarm/docker/index.ts'
 import { selectedNode, serviceRefusal, taskShape } from './swarm-validation.ts'
 
 export class EngineSaysNo extends Error {

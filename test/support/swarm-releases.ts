@@ -1,9 +1,9 @@
 /** A small release, deployed with its records: networks, configs, secrets and services with the labels of their claims, made one after the other. */
-import { createSwarm, type EngineCalls, type Swarm } from '../../src/providers/swarm/index.ts'
-import type { Claim } from '../../src/model/prune/claims.ts'
-import type { ReleaseUid } from '../../src/model/prune/record-names.ts'
-import { claimId, claimLabel, namespaceLabel, uidLabel } from '../../src/model/prune/swarm/stamp.ts'
-import { freshSigningKey, signerOf, type KnownKey, type StoredKey } from '../../src/prune/records/keys.ts'
+import { createSwarm, type EngineCalls, type Swarm } from '../../src/swarm/docker/index.ts'
+import type { Claim } from '../../src/swarm/model/claims.ts'
+import type { ReleaseUid } from '../../src/model/swarm/record-names.ts'
+import { claimId, claimLabel, namespaceLabel, uidLabel } from '../../src/swarm/model/objects/stamp.ts'
+import { freshSigningKey, signerOf, type KnownKey, type StoredKey } from '../../src/swarm/records/keys.ts'
 import {
   deployRecorded,
   loadRecords,
@@ -11,9 +11,9 @@ import {
   type Applying,
   type Deployed,
   type DeployInput,
-} from '../../src/prune/records/deploy.ts'
-import { claimsOf, type SwarmRecords } from '../../src/prune/records/read.ts'
-import type { RecordsContext } from '../../src/prune/records/write.ts'
+} from '../../src/swarm/records/deploy.ts'
+import { claimsOf, type SwarmRecords } from '../../src/swarm/records/read.ts'
+import type { RecordsContext } from '../../src/swarm/records/write.ts'
 
 export interface TestRelease {
   release: string

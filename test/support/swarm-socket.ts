@@ -1,6 +1,6 @@
 /** A real Engine on a socket, asked as the fake one is: for suites that run on both. */
 import { request } from 'node:http'
-import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'
+import type { EngineCalls, EngineRequest } from '../../src/swarm/docker/index.ts'
 import { EngineSaysNo } from './swarm-engine.ts'
 
 const api = '/v1.41'

@@ -1,6 +1,6 @@
 /**
  * What the fake Swarm refuses in a service spec, modelled on swarmkit's control API and on the responses of Engine 20.10.24.
- * `test/prune/apply/pairs.test.ts` compares it with a real Engine.
+ * `test/swarm/apply/pairs.test.ts` compares it with a real Engine.
  */
 export type Refusal = [status: number, code: string, text: string]
 

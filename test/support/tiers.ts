@@ -17,14 +17,14 @@ export const rowsOfTier = <T>(rows: readonly T[], count = 1): T[] => (tier === '
 /** Every other file belongs to the merge tier. Suites that need a service skip themselves in the quick tier. */
 const quick = [
   'test/*.test.ts',
-  'test/{lib,model}/**/*.test.ts',
+  'test/{lib,model,swarm/model}/**/*.test.ts',
   'test/engine/{leases,pipeline,reuse,sweep}.test.ts',
   'test/house/{docs,rooms}.test.ts',
   'test/keeping/{backstop,cases,early,names}.test.ts',
   'test/simulation/cases/{a-stale-view,b-ownership,d-leak,e-proof,orphans}.test.ts',
   'test/simulation/engine/{worlds,forecasts}.test.ts',
-  'test/simulation/prune.test.ts',
-  'test/prune/{render,loop/following,sweep/rollout}.test.ts',
+  'test/simulation/swarm.test.ts',
+  'test/swarm/{render,loop/following,sweep/rollout}.test.ts',
 ]
 
 /** These use `process` boxes, which need Linux. */
@@ -39,21 +39,21 @@ const releaseOnly = [
   'test/cli/boxes/{checkouts,parallel,process,tools}.test.ts',
   'test/cli/{gcp,hetzner,job-days}.test.ts',
   'test/system/{daytona,notifications,runners}.test.ts',
-  'test/prune/apply/{pairs,real-retry}.test.ts',
+  'test/swarm/apply/{pairs,real-retry}.test.ts',
   'test/conformance/{aws,process}.test.ts',
   'test/dashboard/{actions,daily,oidc,story}.test.ts',
   'test/house/{run,team,tour}.test.ts',
   'test/modes/{advice,day,extension,week,wrong-place}.test.ts',
-  'test/prune/chart/real-swarm.test.ts',
+  'test/swarm/chart/real-swarm.test.ts',
   'test/compat/{boxes,minimum-version}.test.ts',
   'test/system/restore-guide.test.ts',
   'test/keeping/postgres-faults.test.ts',
   'test/system/services-kill.test.ts',
   'test/providers/docker/{engines,pull}.test.ts',
-  'test/prune/loop/real-{adoption,swarm}.test.ts',
+  'test/swarm/loop/real-{adoption,swarm}.test.ts',
   'test/action/ssh.test.ts',
-  'test/prune/sweep/real-{binding,data,remedies,rollout,swarm,waits,wanted}.test.ts',
-  'test/prune/sweep/upgrade.test.ts',
+  'test/swarm/sweep/real-{binding,data,remedies,rollout,swarm,waits,wanted}.test.ts',
+  'test/swarm/sweep/upgrade.test.ts',
 ]
 
 /** Files that run other or more tests in the release tier. */
@@ -65,15 +65,15 @@ const partlyRelease = [
   'test/modes/{deleters,lost-client}.test.ts',
   'test/cli/{any-name,job-work,long-job,running-job}.test.ts',
   'test/house/readme.test.ts',
-  'test/prune/oracle.test.ts',
+  'test/swarm/oracle.test.ts',
   'test/deploy/files.test.ts',
   'test/library/{boxes,returns}.test.ts',
   'test/providers/docker/services.test.ts',
-  'test/prune/apply/advice.test.ts',
-  'test/prune/sweep/previews.test.ts',
+  'test/swarm/apply/advice.test.ts',
+  'test/swarm/sweep/previews.test.ts',
   'test/leasing/endings.test.ts',
   'test/modes/{earlier-data,repair,rules,waking,work-day}.test.ts',
-  'test/simulation/prune.test.ts',
+  'test/simulation/swarm.test.ts',
   'test/simulation/{outside,restore}/worlds.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/{cli/boxes,conformance}/docker.test.ts',
@@ -81,13 +81,16 @@ const partlyRelease = [
   'test/simulation/engine/{worlds,forecasts}.test.ts',
 ]
 
+/** A pattern that matches no file would silently move a test to another tier. */
+export const tierPatterns = [...quick, ...quickOnLinux, ...releaseOnly, ...partlyRelease]
+
 /** `eachStore` suites whose SQL or locking differs between the databases. */
 const databaseSpecific = [
   /\btest\/(store|compat)\//,
   /\btest\/api\/(cost|dashboard-reads|events)\.test/,
   /\btest\/engine\/admin\/(bootstrap|doctor|reports)\.test/,
   /\btest\/engine\/(admission|age|beats|leases|pipeline|releases|replicas|restore|retention|reuse|seal|served|sweep)\.test/,
-  /\btest\/prune\/controller\/session\.test/,
+  /\btest\/swarm\/controller\/session\.test/,
 ]
 
 /** The tier in which the `eachStore` suites of a file run on PostgreSQL. */

@@ -4,7 +4,7 @@ import { databaseTrouble, readStatus, runDoctor } from '../../engine/admin/index
 import { readCosts } from '../../engine/cost/index.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { rolloutFailure } from '../../model/prune/rollout/failure.ts'
+import { rolloutFailure } from '../../swarm/model/rollout/failure.ts'
 import { readCleanupHealth } from '../../store/cleanup-health.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { apiDocument } from '../openapi.ts'

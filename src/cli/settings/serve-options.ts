@@ -1,6 +1,6 @@
 import type { Setting, Settings } from '../../model/settings/config.ts'
 import type { SweepSettings } from '../../model/settings/sweep.ts'
-import type { PruneSettings } from '../../prune/loop/options.ts'
+import type { PruneSettings } from '../../swarm/loop/options.ts'
 
 /** What `leasehold serve` hands to the coordinator. */
 export interface ServeOptions {

@@ -2,7 +2,7 @@
 import { hostname, uptime } from 'node:os'
 import { bootId, findMachineId, pidNamespaceInode, processAlive, processStart } from '../../lib/host.ts'
 import type { ReplicaSettings } from '../../model/settings/replica.ts'
-import { voidControllerLocks } from '../../store/prune/applications.ts'
+import { voidControllerLocks } from '../../store/swarm/applications.ts'
 import { queueTables, voidLocks } from '../../store/due.ts'
 import { insertReplica, markStopped, runningReplicas, type ReplicaRow } from '../../store/replicas.ts'
 import type { Tx } from '../../store/store.ts'

@@ -10,12 +10,12 @@ import {
   volumeLeftNote,
   type PruneRemoval,
   type PruneState,
-} from '../../model/prune/sweep/unit.ts'
+} from '../../model/swarm/unit.ts'
 import { systemActor } from '../../model/removal/evidence.ts'
 import type { ReceiptCallView, ReceiptFoundView, ReceiptRecordView, ReceiptRemovalView, ReceiptVerdict } from '../../model/wire/audit.ts'
 import type { RemovalState } from '../../model/removal/state.ts'
 import { bodyOf, recordsOfRemovals } from '../../store/audit.ts'
-import { coverageOfRemoval } from '../../store/prune/volumes.ts'
+import { coverageOfRemoval } from '../../store/swarm/volumes.ts'
 import type { Session } from '../../store/store.ts'
 import { detailOf, inner, numberIn, resourceIn, textIn } from './record-fields.ts'
 import { chainedRecords } from './verify-chain.ts'

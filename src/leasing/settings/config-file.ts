@@ -2,8 +2,8 @@
 import { createReadStream, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isMapping } from '../../lib/mapping.ts'
-import type { Document } from '../../model/prune/document.ts'
-import type { Fault } from '../../model/prune/fault.ts'
+import type { Document } from '../../lib/yaml/document.ts'
+import type { Fault } from '../../lib/yaml/fault.ts'
 import type { ConfigSources } from '../../model/settings/config.ts'
 import { invalidInput } from '../../box/errors.ts'
 import { messageOf } from '../../client/errors.ts'
@@ -39,7 +39,7 @@ export const readYamlFile = async (path: string): Promise<Document | null> => {
   if (bytes === null) return null
   if (bytes.length > mostBytes) return refuse(`${path}: the file is larger than ${mostBytes / 1024} KiB. Check that it is the right one`)
   // Imported here so that commands start faster without a file.
-  const [{ decodeText }, { parseYaml }] = await Promise.all([import('../../lib/decode-text.ts'), import('../../prune/yaml.ts')])
+  const [{ decodeText }, { parseYaml }] = await Promise.all([import('../../lib/decode-text.ts'), import('../../lib/yaml/parse.ts')])
   const text = decodeText(bytes)
   const parsed = parseYaml(path, text, 'settings')
   if (!parsed.ok) {

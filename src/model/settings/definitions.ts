@@ -1,7 +1,7 @@
 /** The variable, flag, reader and default of each setting. */
 import { defaultLeaseCheckSeconds } from '../lease/check.ts'
 import { defaultLimits } from '../sweep/limits.ts'
-import { defaultControllerId } from '../prune/owner.ts'
+import { defaultControllerId } from '../swarm/owner.ts'
 import { parseTargets } from '../notify/targets.ts'
 import { parseIssuers } from '../oidc/issuers.ts'
 import { parseBackends, parseFleets, parseProjects } from './declared.ts'

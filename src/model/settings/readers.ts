@@ -1,8 +1,8 @@
 /** Reads the text of one setting as a value, or says what is wrong with it. */
 import { parseDuration } from '../../lib/duration.ts'
 import { parsePostgresUrl } from '../../lib/postgres-url.ts'
-import { controllerIdProblem, controllerNameProblem } from '../prune/owner.ts'
-import { parseSwarms } from '../prune/swarm-settings.ts'
+import { controllerIdProblem, controllerNameProblem } from '../swarm/owner.ts'
+import { parseSwarms } from '../swarm/swarm-settings.ts'
 import { isInteger } from './fields.ts'
 import { logLevels, type LogLevel } from './index.ts'
 import { switchOf } from './sweep.ts'

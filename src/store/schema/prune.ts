@@ -1,8 +1,8 @@
 /** The tables of the Swarm controller; see `index.ts`. The deployed state is stored on the Swarm, not here. */
 import type { Generated } from 'kysely'
-import type { Drift, Health, Sync } from '../../model/prune/application.ts'
+import type { Drift, Health, Sync } from '../../model/swarm/stored.ts'
 import type { VolumeCoverageTable, VolumePlacesTable, VolumeWritersTable } from './volumes.ts'
-import type { PruneState } from '../../model/prune/sweep/unit.ts'
+import type { PruneState } from '../../model/swarm/unit.ts'
 
 export interface ControllerKeysTable {
   /** SPKI, DER, base64. */

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import type { PruneSweepView } from '../../../src/model/wire/prune.ts'
 import type { ApplicationView, HistoryView } from '../../../src/model/wire/swarm.ts'
-import { ruleTexts } from '../../../src/model/prune/sweep/rules.ts'
+import { ruleTexts } from '../../../src/model/swarm/rules.ts'
 import type { HoldView, PlanView } from '../../../src/model/wire/index.ts'
 import { AddHold, LiftHold } from '../action.tsx'
 import { at, useData, withQuery } from '../api.ts'

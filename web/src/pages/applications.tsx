@@ -1,7 +1,7 @@
 /** Swarm applications: sync state, health and the diff against git. */
 import type { JSX } from 'preact'
 import { useEffect } from 'preact/hooks'
-import { faultLine } from '../../../src/model/prune/fault.ts'
+import { faultLine } from '../../../src/lib/yaml/fault.ts'
 import type { ApplicationView, DiffView } from '../../../src/model/wire/swarm.ts'
 import { at, refresh, useData } from '../api.ts'
 import { Apply, Changes } from '../applications/apply.tsx'

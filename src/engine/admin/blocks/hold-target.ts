@@ -8,7 +8,7 @@ import { listBackends } from '../../../store/backends.ts'
 import { findingsAbout } from '../../../store/findings.ts'
 import type { Session } from '../../../store/store.ts'
 import type { EngineContext } from '../../context.ts'
-import { swarmProvider, swarmScope } from '../../../model/prune/sweep/unit.ts'
+import { swarmProvider, swarmScope } from '../../../model/swarm/unit.ts'
 import { findScope } from '../../../store/scopes.ts'
 
 export interface ResourceName {

@@ -1,6 +1,6 @@
 /** Translates a workflow job's services, and points the job at their names and ports in a box. */
 import { mostServices, type Services } from '../../provision/services.ts'
-import { shellWords } from '../../prune/compose/shell-words.ts'
+import { shellWords } from '../../../lib/shell-words.ts'
 import { isLiteral, listOf, type Mapping, mappingOf, textOf, variablesIn } from './expressions.ts'
 import { action, edits, missing, type Note, remark } from './notes.ts'
 import { outsideDatabases, type Variables } from './variables.ts'
