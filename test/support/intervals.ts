@@ -13,7 +13,8 @@ globalThis.setInterval = (...given) => {
 afterAll(() => {
   globalThis.setInterval = original
   // Node.js has no public way to ask whether a timer was cleared.
-  const running = started.filter(({ timer }) => !timer._destroyed)
+  // Each timer holds its callback, and with it a whole engine, so the list is emptied too.
+  const running = started.splice(0).filter(({ timer }) => !timer._destroyed)
   for (const { timer } of running) clearInterval(timer)
   if (running[0]) throw running[0].where
 })

@@ -1,5 +1,5 @@
 /**
- * Prints the last lines of a run, on exit: the ten slowest files, a line for each failure, and `12 passed, 0 failed[, 3 skipped]`.
+ * Prints the last lines of a run, on exit: the 30 slowest files, a line for each warning and failure, and `12 passed, 0 failed[, 3 skipped]`.
  * A file that does not load, an error outside of tests and leftover processes count as failures. A run without tests fails.
  * `LEASEHOLD_TEST_SUMMARY` names a file that also receives the last line. Every file's time is saved in `.tmp/test-times/TIER.txt`.
  */
@@ -50,6 +50,14 @@ const failures = (modules: readonly TestModule[]): string[] =>
     return [...tests, ...whole].map((text) => `${module.relativeModuleId} > ${text}`)
   })
 
+/** What tests have reported with `annotate(text, 'warning')`. */
+const warnings = (modules: readonly TestModule[]): string[] =>
+  modules
+    .flatMap((module) => [...module.children.allTests()])
+    .flatMap((test) =>
+      test.annotations().flatMap(({ type, message }) => (type === 'warning' ? `WARNING: ${test.fullName}: ${message}` : [])),
+    )
+
 const timesOf = (modules: readonly TestModule[]): string[] =>
   modules
     .map((module) => ({ file: module.relativeModuleId, ms: module.diagnostic().collectDuration + module.diagnostic().duration }))
@@ -88,6 +96,7 @@ const writeAll = (text: string): void => {
 export default class SummaryReporter implements Reporter {
   #counts: Counts = { passed: 0, failed: 0, skipped: 0 }
   #failures: string[] = []
+  #warnings: string[] = []
   #times: string[] = []
   #withoutVendorFiles: string[] = []
 
@@ -102,9 +111,10 @@ export default class SummaryReporter implements Reporter {
       const file = process.env.LEASEHOLD_TEST_SUMMARY
       if (file !== undefined && file !== '') writeFileSync(file, `${summary(counts)}\n`)
       const lines = [
-        ...(this.#times.length > 1 ? [`Slowest files (all are in ${timesFile}):`, ...this.#times.slice(0, 10)] : []),
+        ...(this.#times.length > 1 ? [`Slowest files (all are in ${timesFile}):`, ...this.#times.slice(0, 30)] : []),
         ...(tier === 'quick' ? [] : this.#withoutVendorFiles.map((name) => `${lacksVendorFiles}: tests in ${name}`)),
         ...(counts.passed === 0 || (tier === 'quick' && counts.skipped > 0) ? hints[tier] : []),
+        ...this.#warnings,
         ...[...this.#failures, ...left].map((text) => `FAILED: ${text}`),
         summary(counts),
       ]
@@ -116,6 +126,7 @@ export default class SummaryReporter implements Reporter {
     this.#counts = count(modules, errorsOutside.length)
     this.#failures = failures(modules)
     this.#withoutVendorFiles = withoutVendorFiles(modules)
+    this.#warnings = warnings(modules)
     this.#times = timesOf(modules)
     if (this.#times.length < 2) return
     mkdirSync(dirname(timesFile), { recursive: true })

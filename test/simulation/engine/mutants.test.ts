@@ -13,13 +13,14 @@ afterAll(() => database.close())
 
 describe('generated worlds catch an engine that', () => {
   for (const { breaks, who, mutant, seed: recorded } of mutants)
-    it(`${who} (${breaks})`, { timeout: 600_000 }, async () => {
+    it(`${who} (${breaks})`, { timeout: 600_000 }, async ({ annotate }) => {
       const ending = { explain: 'forecast', approval: 'promises', preview: 'promises' }[breaks] ?? 'accounted'
       const catches = async (seed) =>
         (await playWorld(database, seed, { mutant, ending })).violations.some(({ invariant }) => invariant === breaks)
       if (await catches(recorded)) return
       for (let seed = 1; seed <= mutantDiesWithin; seed++)
-        if (await catches(seed)) return console.warn(`Seed ${recorded} no longer catches this mutant. Record seed ${seed} in mutants.ts.`)
+        if (await catches(seed))
+          return void (await annotate(`seed ${recorded} no longer catches it; record seed ${seed} in mutants.ts`, 'warning'))
       expect.fail(`it lived through ${mutantDiesWithin} worlds`)
     })
 })
