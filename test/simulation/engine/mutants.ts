@@ -151,7 +151,7 @@ export const mutants: readonly Named[] = [
     seed: 16,
     mutant: overlooks('freeze'),
   },
-  { breaks: 'I8', who: 'knows no limits', seed: 138, mutant: { limits: { perSweep: 100, sharePercent: 100, perDay: 10_000 } } },
+  { breaks: 'I8', who: 'knows no limits', seed: 290, mutant: { limits: { perSweep: 100, sharePercent: 100, perDay: 10_000 } } },
   { breaks: 'I10', who: 'does not look at keep labels', seed: 14, mutant: { provider: unlabelled } },
   {
     breaks: 'leak',
@@ -228,7 +228,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'explain',
     who: 'explains a hold without its end',
-    seed: 30,
+    seed: 177,
     mutant: explainsRowsAs(/from "holds"/, (row) => ({ ...row, until_at: null })),
   },
   {
@@ -263,7 +263,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'explain',
     who: 'promises a deletion that a hold blocks',
-    seed: 30,
+    seed: 13,
     mutant: { explain: (context) => ({ ...context, store: leavesOut(/from "holds"/).store!(context.store) }) },
   },
   {
