@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { providerNames } from '../../src/providers/registry.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -41,6 +42,19 @@ describe('what the command line loads', () => {
   it('is the query builder for a direct lease, and no server', () => {
     expect(packagesOf(['./src/leasing/direct/open.ts'])).toEqual(['kysely'])
   }, 20_000)
+
+  it('has no server during a direct run on the default backend, but has one to list holds', () => {
+    const data = mkdtempSync(join(tmpdir(), 'leasehold-imports-'))
+    onTestFinished(() => rmSync(data, { recursive: true }))
+    const packagesFor = (line) => {
+      const script = `import { runCli } from 'file://${root}/src/cli/main.ts'
+        process.stdout.write = ((write) => (text) => text.startsWith('["') && write(text))(process.stdout.write.bind(process.stdout))
+        process.exitCode = await runCli(${JSON.stringify(`--direct --data ${data} ${line}`.split(' '))})`
+      return packagesOf([`data:text/javascript,${encodeURIComponent(script)}`])
+    }
+    expect(packagesFor('run -q -- true')).toEqual(['commander', 'kysely'])
+    expect(packagesFor('hold list')).toContain('fastify')
+  }, 60_000)
 
   it('does not include the fetch implementation of Node.js, which an import of node:http loads', () => {
     const loadsUndici = (...modules: string[]) => {
