@@ -16,7 +16,6 @@ export const rowsOfTier = <T>(rows: readonly T[], count = 1): T[] => (tier === '
 
 /** Every other file belongs to the merge tier. Suites that need a service skip themselves in the quick tier. */
 const quick = [
-  'test/*.test.ts',
   'test/{lib,model,swarm/model}/**/*.test.ts',
   'test/engine/{leases,pipeline,reuse,sweep}.test.ts',
   'test/house/{docs,rooms}.test.ts',
