@@ -296,7 +296,7 @@ eachStore('a pipeline', (open, database) => {
     const pipeline = run(context, async (lock) => {
       seen.push(lock.id)
       await slow.promise
-      await apply(store, lock, 'done')
+      await apply(store, lock, lock.signal.aborted ? 'aborted' : 'done')
     })
     await until(() => seen.length === 1, 'it works')
     let stopped = false
@@ -313,16 +313,18 @@ eachStore('a pipeline', (open, database) => {
     expect(seen).toEqual(['rm_1'])
   })
 
-  it('stop waits for a hanging row no longer than its timeout', async () => {
+  it('stop waits for a hanging row no longer than its timeout, and then aborts it', async () => {
     const store = await open()
     await withRows(store, 1)
-    let began = false
-    const pipeline = run(await contextOn(store), () => {
-      began = true
+    let signal
+    const pipeline = run(await contextOn(store), (lock) => {
+      signal = lock.signal
       return new Promise<void>(() => {})
     })
-    await until(() => began, 'it hangs')
+    await until(() => signal !== undefined, 'it hangs')
+    expect(signal.aborted).toBe(false)
     await pipeline.stop(50)
+    expect(signal.aborted).toBe(true)
     expect(await errors(store)).toEqual([null])
   })
 

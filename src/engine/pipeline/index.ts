@@ -67,7 +67,7 @@ export interface Pipeline {
    * @throws if processing a row threw
    */
   runDue(): Promise<boolean>
-  /** Takes no new rows, and waits up to `ms` for those in progress. */
+  /** Takes no new rows, waits up to `ms` for those in progress, and aborts the rest. */
   stop(ms: number): Promise<void>
 }
 
@@ -269,6 +269,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
       await Promise.race([finished, late])
       clearTimeout(timer)
       clearInterval(renewal)
+      for (const { abort } of inProgress.values()) abort.abort(new Error('the coordinator has stopped'))
     },
   }
 }
