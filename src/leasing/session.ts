@@ -68,8 +68,8 @@ export const localUrl = (settings: Settings): string => {
 const namesPort = ({ port }: Settings): boolean => port.origin !== 'default' && port.value !== 0
 
 /** What the coordinator of this data folder said that it listens on, when the settings alone don't say it: its port may have come by a flag. */
-const servedUrl = (data: string): Coordinator | null => {
-  const file = join(data, 'serve.url')
+const servedUrl = (data: string, name: 'serve.url' | 'serve.last' = 'serve.url'): Coordinator | null => {
+  const file = join(data, name)
   try {
     const url = readFileSync(file, 'utf8').trim()
     return URL.canParse(url) ? { url, origin: `file ${file}` } : null
@@ -87,7 +87,7 @@ export const findCoordinator = (settings: Settings): Coordinator | null => {
   if (login !== null) return { url: login.url, origin: `file ${loginFile(settings.data.value)}` }
   const admin = readAdminToken(settings.data.value)
   if (admin.kind === 'none') return null
-  const served = namesPort(settings) ? null : servedUrl(settings.data.value)
+  const served = namesPort(settings) ? null : (servedUrl(settings.data.value) ?? servedUrl(settings.data.value, 'serve.last'))
   return served ?? { url: localUrl(settings), origin: `port ${settings.port.value}, ${settings.port.origin}` }
 }
 
@@ -172,7 +172,7 @@ export const connect = (settings: Settings, environment: Surroundings['environme
         : `--url, LEASEHOLD_URL and url: in leasehold.yml are unset, and ${settings.data.value} contains no admin.token`
     throw new ClientError(
       `no coordinator: ${why}`,
-      'Start one with "leasehold serve", or set --url. Direct mode does not support this command',
+      'Start one with "leasehold serve", or name a running one with --url, or with the --data that it was started with. Direct mode does not support this command',
       false,
     )
   }

@@ -68,6 +68,17 @@ describe('serve.url', () => {
     expect(readFileSync(file, 'utf8')).toBe('http://127.0.0.1:1\n')
   })
 
+  it('leads to the last address of a stopped coordinator, and to the dashboard of a running one', async () => {
+    const place = { env: { LEASEHOLD_DATA: data }, cwd: data }
+    const coordinator = await startCoordinator({ data, port: await freePort() })
+    expect(coordinator.log()).toContain(`leasehold dashboard --data '${data}'`)
+    expect((await leasehold(['dashboard', '--no-open'], place)).stdout).toContain(coordinator.url)
+    await coordinator.stop()
+    const { stdout } = await leasehold(['admin', 'config'], place)
+    expect(stdout).toContain(coordinator.url)
+    expect(stdout).toContain(join(data, 'serve.last'))
+  })
+
   it('names a coordinator that still runs once another has withdrawn its own', async () => {
     const file = join(data, 'serve.url')
     const staying = await startCoordinator({ data, port: await freePort() })

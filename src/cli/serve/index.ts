@@ -1,5 +1,5 @@
 /** The coordinator: wires store, provider, engine and API, and takes them down again. Everything heavy is loaded here and nowhere else in the CLI. */
-import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 import type { AddressInfo } from 'node:net'
@@ -8,6 +8,7 @@ import { createEngine } from '../../engine/engine.ts'
 import { installationOf } from '../../engine/installation/index.ts'
 import { openOutbox } from '../../engine/notify/outbox.ts'
 import { makeFolder } from '../../lib/make-folder.ts'
+import { quote } from '../../lib/shell-variables.ts'
 import { withTeardown, type AtEnd } from '../../lib/teardown.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
 import { isDirectClaim } from '../../model/direct/claim-file.ts'
@@ -64,10 +65,11 @@ const openDatabase = async (settings: ServeOptions['settings'], data: string): P
   }
 }
 
-/** Leaves the file alone if another replica on this folder has written its own address since. */
-const withdrawUrl = (file: string, url: string): void => {
+/** Keeps the address as `serve.last`, unless another replica on this folder has written its own since. */
+const withdrawUrl = (data: string, url: string): void => {
+  const file = join(data, 'serve.url')
   try {
-    if (readFileSync(file, 'utf8').trim() === url) rmSync(file, { force: true })
+    if (readFileSync(file, 'utf8').trim() === url) renameSync(file, join(data, 'serve.last'))
   } catch {
     // It is gone already.
   }
@@ -130,8 +132,8 @@ const serveOnce = async (
   if (isSqlite) atEnd(await lockFolder(data))
   if (isSqlite && swapInStaged(data)) log.warn({}, 'replaced the database with a restored backup')
   let url = ''
-  // Not before its calls in flight have ended: this user's commands would turn to the default port meanwhile.
-  atEnd(() => url !== '' && withdrawUrl(join(data, 'serve.url'), url))
+  // Not before its calls in flight have ended: this user's commands get the admin token only for this address.
+  atEnd(() => url !== '' && withdrawUrl(data, url))
   const store = await openDatabase(settings, data)
   atEnd(() => store.close())
   const providers = await loadProviders({
@@ -220,7 +222,8 @@ const serveOnce = async (
     { url, database: store.description, data, installation: engine.context.installation.installation_id },
     `Leasehold ${packageVersion()} serves on ${url}`,
   )
-  log.info({}, 'open the dashboard with "leasehold dashboard"')
+  const dataFlag = settings.data.origin === 'default' ? '' : ` --data ${quote(data)}`
+  log.info({}, `open the dashboard with "leasehold dashboard${dataFlag}"`)
   if (tokenFile !== null)
     log.info({}, `first start: wrote the admin token to ${tokenFile}; this user's local commands read it automatically`)
   warnOfDirect(data, log)

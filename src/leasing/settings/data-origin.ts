@@ -14,7 +14,7 @@ export interface DataOrigin {
 
 const databases = ['leasehold.db', 'direct/leasehold.db']
 /** Leasehold creates these for their owner only. A checkout normally does not. */
-const privateEntries = ['login.json', 'serve.url', 'admin.token', 'direct', 'claims']
+const privateEntries = ['login.json', 'serve.url', 'serve.last', 'admin.token', 'direct', 'claims']
 
 const statOf = (path: string): BigIntStats | null => {
   try {
