@@ -17,6 +17,7 @@ interface Node {
   properties?: Record<string, Node>
   additionalProperties?: boolean | Node
   items?: Node
+  anyOf?: Node[]
   minimum?: number
   maximum?: number
   [expected]?: string
@@ -65,6 +66,7 @@ const typeNames: Record<string, string> = {
 const wanted = (node: Node | undefined): string => {
   if (!node) return 'something else'
   if (node[expected] !== undefined) return node[expected]
+  if (node.anyOf) return node.anyOf.map(wanted).join(' or ')
   if (node.enum) return `one of ${node.enum.join(', ')}`
   if (node.minimum !== undefined && node.maximum !== undefined) return `an integer from ${node.minimum} to ${node.maximum}`
   return [node.type ?? []]

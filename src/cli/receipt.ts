@@ -1,6 +1,8 @@
 /** `leasehold receipt ID`: the audit trail of a deletion. */
 import type { Command } from 'commander'
+import { resolveThisTree } from '../leasing/work-tree.ts'
 import type { ReceiptView } from '../model/wire/audit.ts'
+import { holderOf } from './leasing/box-context.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError } from './support/errors.ts'
 import { segment } from './support/http.ts'
@@ -19,9 +21,10 @@ export const define = (command: Command, cli: Cli): void => {
     'receipt rm_0190f3c2a1b47d4c8e5f60718293a4b5 --json',
     'receipt simulated/sim-a/i-3f9c2a51',
   )
-  act(command, async (flags, key = '') => {
-    const { client } = await cli.session(flags)
-    const { receipt } = await client.get<{ receipt: ReceiptView }>(`/v1/receipts/${segment(key)}`)
+  act(command, async (flags, name = '') => {
+    const session = await cli.session(flags)
+    const key = await resolveThisTree(holderOf(cli, session, flags), name, { orDeleted: true })
+    const { receipt } = await session.client.get<{ receipt: ReceiptView }>(`/v1/receipts/${segment(key)}`)
     cli.show(flags, receipt, (one) =>
       flags['verbose'] !== true
         ? shortReceiptText(cli, one)

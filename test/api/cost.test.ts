@@ -199,6 +199,11 @@ eachStore('cost', (openStore) => {
     expect([await after(0.5), await after(2), await after(4)]).toEqual([`${twice},warning`, `${twice},warning`, `${twice},warning,warning`])
   })
 
+  it('names the range of a limit that may also be null', async () => {
+    const { body } = await bench.call('PATCH', '/v1/projects/default', { maxTtlSeconds: 259_200 })
+    expect(body.message).toBe('maxTtlSeconds: must be an integer from 1 to 86400 or null, not 259200')
+  })
+
   it('refuses new leases at the cap, but not a replay, another project or the next month, and ends none', async () => {
     await configure(table)
     await bench.call('PATCH', '/v1/projects/default', { monthlyCap: { amount: 5, currency: 'USD' } })

@@ -15,6 +15,8 @@ it.each([
   ['prune status', 'leasehold swarm'],
   ['hold lsit', 'did you mean list?'],
   ['stop --all', 'stop --mine'],
+  ['warmup --idle-timeout 10m', 'with --idle'],
+  ['run --idle-timeout=10m -- ls', 'with --idle'],
   ['run --rm -- ls', 'omit --rm'],
   ['list -n web', '--project'],
 ])('points from "%s" to %s', async (line, pointer) => {

@@ -219,6 +219,14 @@ describe('the command line', () => {
 
 describe('-h', () => {
   const terminal = { columns: 80 }
+  it('of the program fits a terminal, and --help has every command', async () => {
+    const [short, full] = [await box.run(['-h'], terminal), await box.run(['--help'], terminal)]
+    expect(short.out.trimEnd().split('\n').length).toBeLessThanOrEqual(24)
+    expect(short.out).toMatch(/^ {2}run /m)
+    expect(short.out).toContain('"leasehold --help" for all commands')
+    expect([short, full].map(({ out }) => /^ {2}restore /m.test(out))).toEqual([false, true])
+  })
+
   it('wraps its descriptions in a narrower terminal', async () => {
     const { out } = await box.run(['warmup', '-h'], { columns: 60 })
     expect(out).toContain('--keep')

@@ -49,7 +49,7 @@ it('takes a new box on another branch, and stops only the box of the current one
   await run(`stop ${kept}`)
   expect([machines().length, (await run('stop --reuse .')).status]).toEqual([1, 4])
   expect(await run('status .')).toMatchObject({ status: 4, err: expect.stringContaining(`explain ${kept}`) })
-  expect((await run('explain .')).out).toContain(kept)
+  for (const line of ['explain .', 'receipt .']) expect((await run(line)).out).toContain(kept)
   const retained = await box()
   await run('stop --reuse . --retain')
   expect((await run('status .')).out).toContain(retained)

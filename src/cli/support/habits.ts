@@ -26,6 +26,7 @@ export const commandHint = (path: string, word: string): string | undefined => {
 const options: readonly (readonly [command: RegExp, option: RegExp, advice: string])[] = [
   [/^stop$/, /^(?:--all|-a)$/, 'to stop all your leases, use "leasehold stop --mine"'],
   [/^(?:run|warmup)$/, /^--name\b/, 'name a lease with --slug'],
+  [/^(?:run|warmup|heartbeat)$/, /^--idle-timeout\b/, 'set the idle timeout with --idle'],
   [/^run$/, /^--rm$/, 'run deletes its box by default, so omit --rm'],
   [/^run$/, /^-(?:it|ti|i)$/, 'run passes its input on; for a shell, use "leasehold ssh LEASE"'],
   [/^run$/, /^(?:-v|--volume)$/, 'copy the working directory into the box with --sync'],

@@ -1,16 +1,33 @@
-/** `-h` shows only the ordinary options of a command that has many. */
+/** `-h` shows only the ordinary options of a command that has many, and only the ordinary commands. */
 import { EventEmitter } from 'node:events'
 import type { Command } from 'commander'
 
 const appSet = ['appset-file', 'appset-repo', 'appset-revision', 'controller-id', 'prune']
 
 const ordinaryOptions: Readonly<Record<string, readonly string[]>> = {
+  leasehold: [],
   'leasehold run': ['job', 'detach', 'id', 'env', 'sync', 'sync-back', 'watch', 'port', 'download', 'ttl', 'reuse', 'provider'],
   'leasehold warmup': ['keep', 'json', 'ttl', 'idle', 'slug', 'reuse', 'provider', 'backend', 'type', 'image'],
   'leasehold serve': ['host', 'port', 'data', 'config', ...appSet],
   'leasehold swarm controller': ['host', 'port', 'data', 'config', ...appSet],
   'leasehold admin config': ['json', 'data', 'config'],
 }
+
+const ordinaryCommands = [
+  'run',
+  'warmup',
+  'ssh',
+  'logs',
+  'list',
+  'stop',
+  'dashboard',
+  'explain',
+  'findings',
+  'hold',
+  'swarm',
+  'serve',
+  'doctor',
+]
 
 /** These replace the longest descriptions, so that the help fits a terminal of 80 columns and 24 lines. */
 const summaries: Readonly<Record<string, string>> = {
@@ -37,8 +54,11 @@ export const shortenHelp = (command: Command, path: string): void => {
     option.helpGroup('Options:')
     option.description = summaries[option.name()] ?? option.description
   }
-  command.configureHelp({ ...command.configureHelp(), visibleOptions: () => options, visibleArguments: () => [] })
+  const commands = command.commands.filter((one) => ordinaryCommands.includes(one.name()))
+  for (const one of commands) one.helpGroup('Commands:')
+  const visible = { visibleOptions: () => options, visibleCommands: () => commands, visibleArguments: () => [] }
+  command.configureHelp({ ...command.configureHelp(), ...visible })
   // Commander prints the examples and exit codes from this event.
   if (command instanceof EventEmitter) command.removeAllListeners('afterHelp')
-  command.addHelpText('after', `\nRun "${path} --help" for all options and examples.`)
+  command.addHelpText('after', `\nRun "${path} --help" for all ${commands.length > 0 ? 'commands' : 'options'} and examples.`)
 }
