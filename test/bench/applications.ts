@@ -14,11 +14,11 @@ const sizes = [10, 100]
 const releasesEach = 3
 const rounds = 5
 
-const composeOf = (name: string): string =>
+const composeOf = (name: string, image = 'web:1'): string =>
   JSON.stringify({
     services: {
       web: {
-        image: 'web:1',
+        image,
         networks: ['back'],
         configs: ['site'],
         secrets: ['token'],
@@ -48,7 +48,8 @@ export const applications = async (database: BenchDatabase, open: () => Promise<
         for (const one of releases)
           Object.assign(files, { [`${one}.yml`]: composeOf(one), [`${one}.site`]: one, [`${one}.token`]: `secret of ${one}` })
       }
-      scratch.repository('repo').commit(files)
+      const repository = scratch.repository('repo')
+      repository.commit(files)
       scratch.appSet(...names.map((name) => ({ name })))
       const controller = await pruneController(scratch, store, { swarms: { '': fake.engine } })
       for (let round = 0; round < 4; round++) await controller.later(180_000)
@@ -83,6 +84,7 @@ export const applications = async (database: BenchDatabase, open: () => Promise<
           lookMs: Math.round(look),
         },
       })
+      rows.push({ ...rows.at(-1), ...(await waitingPoll(controller, fake, repository, names)) })
       await controller.prune.stop()
     } finally {
       await store.close()
@@ -91,6 +93,28 @@ export const applications = async (database: BenchDatabase, open: () => Promise<
     }
   }
   return rows
+}
+
+/** Deploys an image from a registry, and then commits a tag that the registry lacks. */
+const waitingPoll = async (controller, fake, repository, names): Promise<Partial<Row>> => {
+  const deploy = async (image) => {
+    repository.commit(Object.fromEntries(names.map((name) => [`${name}-0.yml`, composeOf(`${name}-0`, image)])))
+    for (let round = 0; round < 2; round++) await controller.later(180_000)
+  }
+  fake.registry.set('corp.example/web:2', `sha256:${'2'.repeat(64)}`)
+  await deploy('corp.example/web:2')
+  await deploy('corp.example/web:3')
+  const [times, before] = [[], fake.calls.length]
+  for (let round = 0; round < rounds; round++) {
+    const start = performance.now()
+    await controller.later(180_000)
+    times.push(performance.now() - start)
+  }
+  const calls = fake.calls.slice(before)
+  const lookups = calls.filter((call) => call.includes('/distribution/')).length
+  if (lookups === 0) throw new Error('no application waits for its image')
+  const figures = { ms: Math.round(median(times)), engineCalls: calls.length / rounds, lookups: lookups / rounds }
+  return { what: `a poll of ${names.length} applications that wait for an image`, target: undefined, figures }
 }
 
 /** Times one inventory: five listings, with all records verified. */

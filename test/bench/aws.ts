@@ -51,7 +51,7 @@ const sweepOf = async (database: BenchDatabase, count: number): Promise<Row> => 
       ...(await runScript('aws-sweep-run.ts', database.target, endpoint, String(ownRounds))),
     }
     const what = `${count} instances with volumes, interfaces and key pairs in 4 regions`
-    return { bench: 'aws sweep', database: database.name, what, target: '1.25, one request a page, 300 MB', figures }
+    return { bench: 'aws sweep', database: database.name, what, target: '1.15, one request a page, 300 MB', figures }
   } finally {
     server.close()
   }

@@ -69,7 +69,7 @@ const oneLife = async (open) => {
 }
 
 const steps = [
-  ['first', 'to the first result', '1.3'],
+  ['first', 'to the first result', '1.0'],
   ['whole', 'the same, and the deletion', '1.25'],
   ['further', 'a further command', '1.1'],
   ['write', 'writeFile', '1.2'],

@@ -15,7 +15,7 @@ const image = 'leasehold-bench:1'
 const restMs = 20_000
 const downloaded = 5000
 const trees = [
-  { files: 300, times: 3 * rounds, targets: { reused: '7', fresh: '1.8' } },
+  { files: 300, times: 3 * rounds, targets: { reused: '7', fresh: '1.5' } },
   { files: downloaded, times: 3 * rounds, targets: { reused: '9', fresh: '1.8' } },
   { files: 50_000, times: rounds, targets: { reused: '250 MB', fresh: '250 MB' } },
 ]

@@ -27,9 +27,11 @@ import { services } from './services.ts'
 import { databases, table, type BenchDatabase, type Row } from './shared.ts'
 import { slow } from './slow.ts'
 import { start } from './start.ts'
+import { stop } from './stop.ts'
 import { sweep } from './sweep.ts'
 import { sync } from './sync.ts'
 import { tunnel } from './tunnel.ts'
+import { waiting } from './waiting.ts'
 import { watch } from './watch.ts'
 
 /** `open`: another fresh database of the same kind. */
@@ -40,6 +42,7 @@ const benches: Record<string, Bench> = {
   flushes,
   commands,
   sync,
+  stop,
   tunnel,
   watch,
   exec,
@@ -58,6 +61,7 @@ const benches: Record<string, Bench> = {
   obsolete,
   start,
   sweep,
+  waiting,
   idle,
   applications,
   'aws-sweep': awsSweep,

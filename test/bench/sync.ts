@@ -66,7 +66,7 @@ export const sync = async (database: BenchDatabase): Promise<Row[]> => {
   try {
     await timed(`git clone -q ${join(executable, '../..')} ${tree}`, data)
     await settle()
-    const first = await compare('login and first sync of this repository', '0.8', startAfresh)
+    const first = await compare('login and first sync of this repository', '0.7', startAfresh)
     const edited = await compare('after one edited file', '0.65', () => appendFileSync(join(tree, 'README.md'), 'An edit.\n'))
 
     forget()
