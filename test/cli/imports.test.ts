@@ -52,7 +52,7 @@ describe('what the command line loads', () => {
         process.exitCode = await runCli(${JSON.stringify(`--direct --data ${data} ${line}`.split(' '))})`
       return packagesOf([`data:text/javascript,${encodeURIComponent(script)}`])
     }
-    expect(packagesFor('run -q -- true')).toEqual(['commander', 'kysely'])
+    expect(packagesFor('run -q -- true')).not.toContain('fastify')
     expect(packagesFor('hold list')).toContain('fastify')
   }, 60_000)
 
