@@ -42,7 +42,7 @@ describe('without the AWS SDK', () => {
     expect(asked()).toBe('')
 
     const added = await cli({ ...env, LEASEHOLD_URL: url }, 'backend', 'add', 'ec2', '--provider', 'aws')
-    expect(added.stderr).toMatch(/the AWS SDK is not installed\. Run "npm install --global @aws-sdk\/client-ec2 /)
+    expect(added.stderr).toMatch(/the AWS SDK is not installed\. Run "npm run setup" in \//)
     expect(asked()).toBe('@aws-sdk/client-ec2')
   })
 

@@ -36,7 +36,7 @@ it('needs the SDK only for a backend, and says how to install it', async () => {
   const env = { NODE_OPTIONS: `--require ${hook}` }
   const { out } = await box.cli('backend policy --provider gcp --mode report'.split(' '), { env })
   expect(JSON.parse(out).includedPermissions).toContain('compute.instances.list')
-  expect((await box.cli(addBackend('gcp', gcp.settings), { env })).err).toContain('npm install --global google-auth-library')
+  expect((await box.cli(addBackend('gcp', gcp.settings), { env })).err).toContain('Google Cloud SDK is not installed. Run "npm run setup"')
 })
 
 it('needs no settings for doctor and a first lease, and keeps a boot disk whose autoDelete was turned off', async () => {

@@ -240,6 +240,14 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
     expect(files.length).toBeLessThan(900)
   })
 
+  it("has neither a cloud's SDK nor the dashboard's build tools, and names the command that installs the SDK", async () => {
+    expect(['@aws-sdk', 'leasehold-web', 'preact'].filter((name) => existsSync(project('node_modules', name)))).toEqual([])
+    const script = 'node_modules/.bin/leasehold backend add ec2 --provider aws --set region=us-east-1 --config sdk.yml 2>&1 || true'
+    writeFileSync(project('sdk.yml'), '{}\n')
+    const env = { HOME: here, AWS_EC2_METADATA_DISABLED: 'true', AWS_ENDPOINT_URL: 'http://127.0.0.1:1' }
+    expect(await sh(project(), script, env)).toContain('Run "npm install --global @aws-sdk/client-ec2 ')
+  })
+
   it('serves the dashboard', async () => {
     const { url } = await serve('dashboard-data')
     const page = await fetch(url, { headers: { accept: 'text/html' } })

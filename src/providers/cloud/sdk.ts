@@ -1,3 +1,5 @@
+import { fileURLToPath } from 'node:url'
+import { packageFile } from '../../lib/package.ts'
 import { ConfigError } from '../contract.ts'
 import { versionProblem } from './sdk-version.ts'
 
@@ -9,6 +11,7 @@ const limitHeapGrowth = (): void => process.getBuiltinModule('node:v8').setFlags
 
 /**
  * Imports a cloud's SDK on first use. The SDKs are optional peer dependencies, so a missing one gets an error with the command to install it.
+ * A clone, which runs the sources, does not find global packages.
  * @param packages every package that `load` imports
  */
 export const lazySdk = <T>(cloud: string, packages: readonly string[], load: () => Promise<T>): (() => Promise<T>) => {
@@ -23,9 +26,10 @@ export const lazySdk = <T>(cloud: string, packages: readonly string[], load: () 
     loaded ??= loadChecked().catch((error: NodeJS.ErrnoException) => {
       loaded = undefined
       if (error.code !== 'ERR_MODULE_NOT_FOUND' && error.code !== 'MODULE_NOT_FOUND') throw error
-      throw new ConfigError(
-        `the ${cloud} SDK is not installed. Run "npm install --global ${packages.join(' ')}" (without --global if Leasehold is installed in a project), and restart the coordinator if one is running`,
-      )
+      const advice = import.meta.url.endsWith('.ts')
+        ? `Run "npm run setup" in ${fileURLToPath(packageFile(''))}`
+        : `Run "npm install --global ${packages.join(' ')}" (without --global if Leasehold is installed in a project)`
+      throw new ConfigError(`the ${cloud} SDK is not installed. ${advice}, and restart the coordinator if one is running`)
     })
     return loaded
   }
