@@ -37,7 +37,7 @@ export const findCli = async (signal: AbortSignal): Promise<string> => {
   if (found !== undefined) return found
   if (existsSync(join(root, 'node_modules', '.package-lock.json'))) return ownCli
   say(`installing the CLI's dependencies in ${root}`)
-  await install(['ci', '--omit=peer'], root, signal)
+  await install(['ci', '--omit=peer', '--workspaces=false'], root, signal)
   return ownCli
 }
 

@@ -1,5 +1,5 @@
 /**
- * If this Node.js is too old, downloads a private one for bin/leasehold, which calls this on its first run.
+ * Downloads a private Node.js. bin/leasehold and a checkout's set-up call this if the machine's is too old.
  * It is not a dependency, because npm would link it as node_modules/.bin/node, which shadows the user's own `node`.
  * It is not an install script either: npm 12 skips those, and pnpm fails the installation.
  */
@@ -10,8 +10,6 @@ const path = require('node:path')
 const { devDependencies } = require('../package.json')
 
 const root = path.dirname(__dirname)
-const [major, minor] = process.versions.node.split('.').map(Number)
-if (major > 22 || (major === 22 && minor >= 13)) process.exit(0)
 
 // Not in the caller's folder, where an untrusted .npmrc could name the registry.
 const run = (command, ...args) => execFileSync(command, args, { cwd: root, stdio: ['ignore', 'ignore', 'inherit'] })

@@ -2,7 +2,7 @@
 const { spawnSync } = require('node:child_process')
 const fs = require('node:fs')
 const path = require('node:path')
-const { ownNode } = require('./installed.cjs')
+const { isExecutable, ownNode, privateNode } = require('./installed.cjs')
 
 const root = path.dirname(__dirname)
 const web = path.join(root, 'web')
@@ -16,5 +16,6 @@ const builtAt = changedAt(path.join(web, 'dist', 'index.html'))
 
 if ([...sources, path.join(root, 'package-lock.json')].some((file) => changedAt(file) >= builtAt)) {
   const vite = path.join(root, 'node_modules', 'vite', 'bin', 'vite.js')
-  process.exit(spawnSync(ownNode(root), [vite, 'build', web, '--logLevel', 'warn'], { stdio: ['ignore', 2, 2] }).status ?? 1)
+  const node = [ownNode(root), privateNode(root)].find(isExecutable) ?? process.execPath
+  process.exit(spawnSync(node, [vite, 'build', web, '--logLevel', 'warn'], { stdio: ['ignore', 2, 2] }).status ?? 1)
 }

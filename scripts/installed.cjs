@@ -19,25 +19,53 @@ const isExecutable = (file) => {
   }
 }
 
-/** The checkout's own Node, which `npm run` and bin/leasehold use. */
+/** The Node.js of a full installation, which `npm run` and bin/leasehold use. */
 const ownNode = (root) => path.join(root, 'node_modules', '.bin', 'node')
 
+/** The Node.js that bin/install-node.cjs downloads. */
+const privateNode = (root) => path.join(root, 'runtime', 'bin', 'node')
+
+const readLockfile = (root) => {
+  const file = path.join(root, 'package-lock.json')
+  const packages = readJson(file)?.packages
+  if (packages === undefined) throw new Error(`${file} is missing or is not valid JSON`)
+  return packages
+}
+
+/** Leaves out the checkout and its workspace, whose folders are sources. */
+const lockedPackages = (root) => Object.entries(readLockfile(root)).filter(([location]) => location.startsWith('node_modules/'))
+
+/** The packages of the last installation that finished, if any did: npm writes this file last. */
+const readRecord = (root) => readJson(path.join(root, 'node_modules', '.package-lock.json'))?.packages
+
+/** Whether any optional peer dependency, such as a cloud's SDK, is installed in any version. */
+const hasSdk = (root) => {
+  const names = Object.keys(readLockfile(root)[''].peerDependencies)
+  return names.some((name) => fs.existsSync(path.join(root, 'node_modules', name)))
+}
+
+/** The folders that no finished installation wrote. npm would accept them for their package.json, even if half unpacked. */
+const unfinishedFolders = (root) => {
+  const record = readRecord(root)
+  return lockedPackages(root)
+    .map(([location]) => location)
+    .filter((location) => readJson(path.join(root, location, 'package.json'))?.version !== record[location]?.version)
+    .map((location) => path.join(root, location))
+}
+
 /**
- * Why an installation is needed, or null. npm writes node_modules/.package-lock.json last, so one that agrees with the
- * lockfile means an installation that came to its end; every package must also still be there.
+ * Why an installation is needed, or null.
  * @param {string} root the checkout
+ * @param {'light' | 'full'} size a light installation has no devDependencies
  * @returns {string | null}
  */
-const whyInstall = (root) => {
-  const modules = path.join(root, 'node_modules')
-  const wanted = readJson(path.join(root, 'package-lock.json'))?.packages
-  if (wanted === undefined) throw new Error(`${path.join(root, 'package-lock.json')} is missing or is not valid JSON`)
-  if (!fs.existsSync(modules)) return 'node_modules is missing'
-  const present = readJson(path.join(modules, '.package-lock.json'))?.packages
-  if (present === undefined) return 'the last installation did not finish'
-  for (const [location, entry] of Object.entries(wanted)) {
-    if (location === '') continue
-    const found = present[location]
+const whyInstall = (root, size) => {
+  const wanted = lockedPackages(root).filter(([, entry]) => size === 'full' || !entry.dev)
+  if (!fs.existsSync(path.join(root, 'node_modules'))) return 'node_modules is missing'
+  const record = readRecord(root)
+  if (record === undefined) return 'the last installation did not finish'
+  for (const [location, entry] of wanted) {
+    const found = record[location]
     if (found === undefined) {
       // Optional packages are for other platforms.
       if (entry.optional || entry.devOptional) continue
@@ -45,9 +73,9 @@ const whyInstall = (root) => {
     }
     if (found.version !== entry.version || found.integrity !== entry.integrity) return `${location} does not match package-lock.json`
     if (!fs.existsSync(path.join(root, location, 'package.json'))) return `${location} is incomplete`
+    if (location === 'node_modules/node' && !isExecutable(ownNode(root))) return "the checkout's Node.js is missing"
   }
-  if ('node_modules/node' in wanted && !isExecutable(ownNode(root))) return "the checkout's Node.js is missing"
   return null
 }
 
-module.exports = { whyInstall, isExecutable, ownNode }
+module.exports = { hasSdk, isExecutable, ownNode, privateNode, readRecord, unfinishedFolders, whyInstall }

@@ -1,15 +1,21 @@
 /**
- * What `npm start` and `npm test` do first: bring node_modules to what package-lock.json says. A few milliseconds when
- * there is nothing to do. Runs on the bare Node of the machine (20 will do), without dependencies; several may run at once.
+ * Brings node_modules to what package-lock.json says, in a few milliseconds if there is nothing to do. Runs on the machine's Node.js
+ * (20 will do), without dependencies; several may run at once.
+ *
+ * A full installation has every package, including the cloud SDKs and a Node.js. With `--omit=dev` a light one is enough: the
+ * dependencies of the command and of the dashboard's build. A full one never becomes light, because its watchers, timers and
+ * coordinators need the SDKs to delete machines.
  */
 const { spawn } = require('node:child_process')
 const fs = require('node:fs')
 const path = require('node:path')
 const { acquire, stateOf } = require('./install-lock.cjs')
-const { whyInstall, isExecutable, ownNode } = require('./installed.cjs')
+const { hasSdk, isExecutable, ownNode, privateNode, readRecord, unfinishedFolders, whyInstall } = require('./installed.cjs')
 
 const root = path.dirname(__dirname)
 const lockFolder = path.join(root, '.tmp', 'setup.lock')
+/** Outside node_modules, so that a checkout stays full after that folder was emptied. */
+const fullMarker = path.join(root, '.tmp', 'full-installation')
 const say = (text) => process.stderr.write(`setup: ${text}\n`)
 
 /** The Node that npm runs on must not lie in the folder that `npm ci` deletes. */
@@ -58,23 +64,46 @@ const bringNode = async () => {
   fs.symlinkSync('../node/bin/node', ownNode(root))
 }
 
-const install = async (why) => {
-  say(`${why}: running npm ci, which can take a minute`)
-  // Deleted first, because this file marks a complete installation. npm writes it again at the end.
-  fs.rmSync(path.join(root, 'node_modules', '.package-lock.json'), { force: true })
+/** False before Node.js 22.18 and 23.6, and in distributions' builds without type stripping. */
+const canRunSources = () => Boolean(process.features.typescript) || isExecutable(privateNode(root))
+
+const chooseSize = () => {
+  if (!process.argv.includes('--omit=dev') || fs.existsSync(fullMarker) || hasSdk(root)) return 'full'
+  // On the platforms that bin/install-node.cjs does not serve, only a full installation brings a Node.js.
+  const canDownloadNode = process.platform === 'linux' && ['x64', 'arm64'].includes(process.arch)
+  return canRunSources() || canDownloadNode ? 'light' : 'full'
+}
+
+const lacksNode = (size) => size === 'light' && !canRunSources()
+
+const markIfFull = () => {
+  if (hasSdk(root)) fs.writeFileSync(fullMarker, '')
+}
+
+const install = async (why, size) => {
+  // `npm ci` empties node_modules, from which a coordinator may be running once an installation has finished.
+  const isFirst = readRecord(root) === undefined
+  const words = isFirst ? ['ci'] : ['install', '--no-save', '--package-lock']
+  words.push(size === 'full' ? '--include=dev' : '--omit=dev')
+  say(`${why}: running npm ${words[0]} for a ${size} installation`)
+  markIfFull()
+  if (!isFirst) for (const folder of unfinishedFolders(root)) fs.rmSync(folder, { recursive: true, force: true })
   const [command, ...first] = npmCommand()
   const startedAt = Date.now()
   // npm shows nothing until it has finished. The timer ends with this process.
   setInterval(() => say(`still installing, after ${Math.round((Date.now() - startedAt) / 1000)} s`), 10_000).unref()
-  await run(command, [...first, 'ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error', '--engine-strict=false'], root)
+  await run(command, [...first, ...words, '--no-audit', '--no-fund', '--loglevel=error', '--engine-strict=false'], root)
+  markIfFull()
   await bringNode()
-  const still = whyInstall(root)
-  if (still !== null) throw new Error(`npm ci finished, but ${still}`)
+  const still = whyInstall(root, size)
+  if (still !== null) throw new Error(`npm ${words[0]} finished, but ${still}`)
 }
+
+const isReady = (size) => !lacksNode(size) && whyInstall(root, size) === null
 
 const main = async () => {
   // A lock that is there belongs to an installation that runs or that died on the way: neither is to be trusted yet.
-  if (stateOf(lockFolder).state === 'free' && whyInstall(root) === null) return
+  if (stateOf(lockFolder).state === 'free' && isReady(chooseSize())) return
   lock = await acquire(lockFolder, (pid) => say(`waiting for another installation${pid === null ? '' : ` (pid ${pid})`}`))
   const stop = (signal) => {
     stopping = signal
@@ -82,8 +111,11 @@ const main = async () => {
   }
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stop(signal))
   try {
-    const why = lock.interrupted ? 'the last installation was interrupted' : whyInstall(root)
-    if (why !== null) await install(why)
+    // Chosen under the lock, because the installation that held it may have been a full one.
+    const size = chooseSize()
+    if (lacksNode(size)) await run(process.execPath, [path.join(root, 'bin', 'install-node.cjs')], root)
+    const why = lock.interrupted ? 'the last installation was interrupted' : whyInstall(root, size)
+    if (why !== null) await install(why, size)
   } finally {
     lock.release()
   }

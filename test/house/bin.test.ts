@@ -245,15 +245,11 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     expect([code, stderr]).toEqual([1, expect.stringMatching(/dist\/command\/main\.cjs was not built: .*scripts enabled.*tarball/)])
   })
 
-  it.each([
-    ['22.13.0', 0, /^$/],
-    ['22.12.0', 1, /could not download Node\.js 24\.0\.0: .*Install Node\.js 22\.13 or newer/],
-  ])('downloads a private Node only for an old one (%s), and leaves nothing if that fails', async (version, code, message) => {
+  it('leaves nothing if the download of a private Node fails', async () => {
     write(path('package.json'), '{ "devDependencies": { "node": "24.0.0" } }')
-    write(join(here, 'old.cjs'), `Object.defineProperty(process.versions, 'node', { value: '${version}' })`)
     // This PATH has no npm.
-    const result = await run(process.execPath, ['--require', join(here, 'old.cjs'), path('bin', 'install-node.cjs')], { PATH: here })
-    expect(result).toMatchObject({ code, stderr: expect.stringMatching(message) })
+    const { code, stderr } = await run(process.execPath, [path('bin', 'install-node.cjs')], { PATH: here })
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/could not download Node\.js 24\.0\.0: .*Install Node\.js 22\.13 or newer/)])
     expect(readdirSync(path())).toEqual(['bin', 'package.json'])
   })
 
@@ -261,11 +257,30 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     'runs the set-up of a checkout without dependencies, and the command only if that succeeds (status %i)',
     async (status) => {
       write(path('src', 'main.ts'), program)
-      write(path('scripts', 'setup.cjs'), `console.error('installing'); process.exit(${status})`)
+      write(path('scripts', 'setup.cjs'), `console.error('installing', process.argv[2]); process.exit(${status})`)
       const { code, stdout, stderr } = await run(process.execPath, [path('bin', 'leasehold'), 'list'])
-      expect([code, stdout.includes('"list"'), stderr]).toEqual([status, status === 0, expect.stringMatching(/^installing/)])
+      expect([code, stdout.includes('"list"'), stderr]).toEqual([status, status === 0, expect.stringMatching(/^installing --omit=dev/)])
     },
   )
+
+  it('runs the set-up of a checkout with dependencies only while its lock is there', async () => {
+    checkout()
+    write(path('scripts', 'setup.cjs'), "console.error('installing')")
+    const start = () => run(process.execPath, [path('bin', 'leasehold')])
+    expect(await start()).toMatchObject({ code: 0, stderr: '' })
+    mkdirSync(path('.tmp', 'setup.lock'), { recursive: true })
+    expect(await start()).toMatchObject({ code: 0, stderr: 'installing\n' })
+  })
+
+  it.each(['runtime/bin', 'node_modules/.bin'])('lets the set-up bring %s/node once the Node in PATH is too old', async (folder) => {
+    checkout()
+    rmSync(path('node_modules', '.bin', 'node'))
+    const setUp = `mkdir -p ${path(folder)}; ln -s ${process.execPath} ${path(folder, 'node')}; echo installing >&2`
+    write(join(here, 'path', 'node'), `#!/bin/sh\ncase $* in --version) echo v20.0.0 ;; *setup.cjs*) ${setUp} ;; esac\n`)
+    chmodSync(join(here, 'path', 'node'), 0o755)
+    for (const stderr of ['installing\n', ''])
+      expect(await run(path('bin', 'leasehold'), ['list'])).toMatchObject({ stdout: expect.stringContaining('"list"'), stderr })
+  })
 
   it('leaves NODE_OPTIONS to Node', async () => {
     checkout()

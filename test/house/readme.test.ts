@@ -1,7 +1,7 @@
 /** Follows the README's opening, in one shell and one home folder, with the machine's own Node.js. */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
@@ -63,6 +63,7 @@ it.runIf(tier === 'release').each([
   await sh(root, `git ls-files -z | tar --null -T - -c | tar -x -C ${clone}`)
   const { stdout, stderr } = await sh(clone, command, { XDG_STATE_HOME: join(clone, '.tmp/state') })
   expect(stderr + stdout).toMatch(output)
+  expect(existsSync(join(clone, 'node_modules/vitest'))).toBe(false)
 })
 
 withOwnDocker('the opening', () =>
