@@ -1,6 +1,6 @@
 /** Instances: the records of boxes and hosts. A row outlives its resource, until it is compacted. */
 import type { MachineSpec } from '../model/provision/machine.ts'
-import { sql, type Selectable } from 'kysely'
+import { sql, type Selectable, type Updateable } from 'kysely'
 import { rowsIn, updateEach } from './bulk.ts'
 import { instanceCondition, type ReportConditions } from './report-conditions.ts'
 import type { InstanceId, Ref } from '../model/ids.ts'
@@ -16,6 +16,10 @@ export const instancesByIds = (session: Session, ids: readonly string[]): Promis
 
 /** Locks the rows for this transaction. */
 export const lockInstances = (tx: Tx, ids: readonly string[]): Promise<InstanceRow[]> => rowsIn(tx, 'instances', 'id', ids, { lock: true })
+
+export const updateInstance = async (tx: Tx, id: InstanceId, values: Updateable<InstancesTable>): Promise<void> => {
+  await tx.db.updateTable('instances').set(values).where('id', '=', id).execute()
+}
 
 /** @param key an instance id or a ref */
 export const findInstance = (session: Session, key: string): Promise<InstanceRow | undefined> =>

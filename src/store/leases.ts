@@ -1,6 +1,6 @@
 /** Leases. Ended ones remain as evidence. */
 import { isLive } from '../model/lease/index.ts'
-import { sql, type Selectable } from 'kysely'
+import { sql, type Selectable, type Updateable } from 'kysely'
 import { among, rowsIn } from './bulk.ts'
 import { leaseCondition, type ReportConditions } from './report-conditions.ts'
 import type { LeaseId } from '../model/ids.ts'
@@ -17,6 +17,10 @@ export const leasesByIds = (session: Session, ids: readonly string[]): Promise<L
 
 /** Locks the rows for this transaction. */
 export const lockLeases = (tx: Tx, ids: readonly string[]): Promise<LeaseRow[]> => rowsIn(tx, 'leases', 'id', ids, { lock: true })
+
+export const updateLease = async (tx: Tx, id: LeaseId, values: Updateable<LeasesTable>): Promise<void> => {
+  await tx.db.updateTable('leases').set(values).where('id', '=', id).execute()
+}
 
 export const leaseById = (session: Session, id: string): Promise<LeaseRow | undefined> =>
   session.db

@@ -2,7 +2,7 @@
 import { sql } from 'kysely'
 import type { Bearer } from '../model/lease/name.ts'
 import { expiryTime } from './expiry-time.ts'
-import type { LeaseRow } from './leases.ts'
+import { updateLease, type LeaseRow } from './leases.ts'
 import type { Session, Tx } from './store.ts'
 
 export type BearerRow = Pick<LeaseRow, 'id' | 'slug' | 'project' | 'owner' | 'owner_name' | 'job' | 'created_at'> & Pick<Bearer, 'box'>
@@ -73,11 +73,11 @@ export const takeSlug = async (tx: Tx, project: string, slug: string): Promise<b
   const holder = await query.where('project', '=', project).where('slug', '=', slug).where(hasSlug).executeTakeFirst()
   if (holder === undefined) return true
   if (holder.state !== 'active' || holder.expires_at > expiryTime(tx, tx.now) || (holder.keep === 1 && holder.due_at !== null)) return false
-  await tx.db.updateTable('leases').set({ slug_ceded_at: tx.now }).where('id', '=', holder.id).execute()
+  await updateLease(tx, holder.id, { slug_ceded_at: tx.now })
   return true
 }
 
 /** A woken lease gets back the slug that it ceded, unless a live lease has it. */
 export const retakeSlug = async (tx: Tx, { id, project, slug }: LeaseRow): Promise<void> => {
-  if (await takeSlug(tx, project, slug)) await tx.db.updateTable('leases').set({ slug_ceded_at: 0 }).where('id', '=', id).execute()
+  if (await takeSlug(tx, project, slug)) await updateLease(tx, id, { slug_ceded_at: 0 })
 }

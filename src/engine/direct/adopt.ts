@@ -14,6 +14,7 @@ import { wasInCascade } from '../../model/keeping/launch.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { remainsFact } from '../../model/removal/parse.ts'
 import { adoptedFact, identityColumns, recordMembers, updateAttempt } from '../../store/attempts.ts'
+import { updateLease } from '../../store/leases.ts'
 import { takeSlug } from '../../store/slugs.ts'
 import type { Tx } from '../../store/store.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
@@ -200,7 +201,7 @@ const insertAdopted = async (
     ttl_seconds: clocks.ttlSeconds,
     expires_at: expiresAt(clocks),
   }
-  await tx.db.updateTable('leases').set(times).where('id', '=', row.id).execute()
+  await updateLease(tx, row.id, times)
 }
 
 /**

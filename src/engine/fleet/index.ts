@@ -11,7 +11,7 @@ import { findBackend } from '../../store/backends.ts'
 import { stillLocked, unlocked, wakeRow } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { fleetById, type FleetRow } from '../../store/fleets.ts'
-import { lockInstances, machineOf } from '../../store/instances.ts'
+import { lockInstances, machineOf, updateInstance } from '../../store/instances.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -42,8 +42,7 @@ const removeIdle = async (tx: Tx, remove: FleetDecision['remove']): Promise<void
     const cause = causes.get(instance.id)
     if (!attempt || !cause) continue
     // Stored, so that the box does not count as an early failure if the old image is configured again.
-    if (cause === 'fleet-outdated')
-      await tx.db.updateTable('instances').set({ replace_cause: cause }).where('id', '=', instance.id).execute()
+    if (cause === 'fleet-outdated') await updateInstance(tx, instance.id, { replace_cause: cause })
     await openRemovals(tx, [{ instance, lease: null, attempt, cause }])
   }
 }

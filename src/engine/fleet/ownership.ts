@@ -5,6 +5,7 @@
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { unlocked } from '../../store/due.ts'
+import { updateInstance } from '../../store/instances.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
@@ -26,11 +27,7 @@ export const reportOwnershipConflict = (
     const fresh = await reload(tx, lock, work)
     if (!fresh) return
     const { instance, fleet } = fresh
-    await tx.db
-      .updateTable('instances')
-      .set({ ...unlocked(tx.now + recheckMs), checked_at: null })
-      .where('id', '=', instance.id)
-      .execute()
+    await updateInstance(tx, instance.id, { ...unlocked(tx.now + recheckMs), checked_at: null })
     const key = keyOf(fresh, identity)
     await reportFinding(tx, {
       code: 'contradiction',

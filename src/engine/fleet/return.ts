@@ -4,7 +4,7 @@ import { withholdsToken } from '../../model/labels/index.ts'
 import { attemptById } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { fleetOf } from '../../store/fleets.ts'
-import { instancesByIds, lockInstances } from '../../store/instances.ts'
+import { instancesByIds, lockInstances, updateInstance } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -31,18 +31,14 @@ export const wouldReturn = async (context: EngineContext, tx: Tx, lease: LeaseRo
 export const beginReturn = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   const [instance] = await lockInstances(tx, [lease.instance_id])
   if (!instance) return
-  await tx.db
-    .updateTable('instances')
-    .set({
-      wiping_since: tx.now,
-      changed_at: tx.now,
-      due_at: tx.now,
-      lock_owner: null,
-      lock_until: null,
-      lock_fence: instance.lock_fence + 1,
-    })
-    .where('id', '=', instance.id)
-    .execute()
+  await updateInstance(tx, instance.id, {
+    wiping_since: tx.now,
+    changed_at: tx.now,
+    due_at: tx.now,
+    lock_owner: null,
+    lock_until: null,
+    lock_fence: instance.lock_fence + 1,
+  })
 }
 
 /** The holder asks to delete the box after all, before it has returned to the pool. */
@@ -51,10 +47,6 @@ export const stopReturn = async (tx: Tx, lease: LeaseRow, actor: string): Promis
   if (!instance || instance.lease_id !== lease.id || instance.wiping_since === null || instance.attempt_id === null) return
   const attempt = await attemptById(tx, instance.attempt_id)
   if (!attempt) return
-  await tx.db
-    .updateTable('instances')
-    .set({ wiping_since: null, lock_owner: null, lock_until: null, lock_fence: instance.lock_fence + 1 })
-    .where('id', '=', instance.id)
-    .execute()
+  await updateInstance(tx, instance.id, { wiping_since: null, lock_owner: null, lock_until: null, lock_fence: instance.lock_fence + 1 })
   await openRemovals(tx, [{ instance, lease, attempt, cause: 'released', actor }])
 }

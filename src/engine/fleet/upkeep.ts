@@ -8,6 +8,7 @@ import { idleLifeMs, upkeepMs } from '../../model/fleet/index.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
+import { updateInstance } from '../../store/instances.ts'
 import { watchNow } from '../../store/watch.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -31,7 +32,7 @@ const died = async (context: EngineContext, lock: RowLock, work: ProvisionWork, 
     const attempt =
       fresh?.instance.state === 'idle' && fresh.instance.attempt_id ? await attemptById(tx, fresh.instance.attempt_id) : undefined
     if (!fresh || !attempt) return false
-    await tx.db.updateTable('instances').set(unlocked(null)).where('id', '=', fresh.instance.id).execute()
+    await updateInstance(tx, fresh.instance.id, unlocked(null))
     await updateAttempt(tx, attempt.id, { error: redact(`the box left its pool: ${why}`) })
     // A box that has ended may still exist, so a removal must verify its deletion.
     await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt, cause: 'fleet-died' }])

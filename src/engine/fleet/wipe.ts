@@ -12,6 +12,8 @@ import { appendAudit, type NewAudit } from '../../store/audit.ts'
 import { attemptById, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
+import { updateInstance } from '../../store/instances.ts'
+import { updateLease } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
@@ -113,13 +115,17 @@ const renewLife = async (context: EngineContext, clock: Backstop, recorded: numb
 
 const applyClean = async (tx: Tx, work: ProvisionWork, identity: ResourceIdentity, { proof, deadAt, dueAt }: Returned): Promise<void> => {
   const { instance, lease, fleet } = work
-  await tx.db
-    .updateTable('instances')
-    // The wipe's verification also counts as a health check.
-    .set({ ...unlocked(dueAt), state: 'idle', lease_id: null, wiping_since: null, changed_at: tx.now, checked_at: tx.now, dead_at: deadAt })
-    .where('id', '=', instance.id)
-    .execute()
-  if (lease) await tx.db.updateTable('leases').set({ returned_at: tx.now, updated_at: tx.now }).where('id', '=', lease.id).execute()
+  // The wipe's verification also counts as a health check.
+  await updateInstance(tx, instance.id, {
+    ...unlocked(dueAt),
+    state: 'idle',
+    lease_id: null,
+    wiping_since: null,
+    changed_at: tx.now,
+    checked_at: tx.now,
+    dead_at: deadAt,
+  })
+  if (lease) await updateLease(tx, lease.id, { returned_at: tx.now, updated_at: tx.now })
   await appendAudit(tx, [recordOf(tx, work, 'proof', null, { wiped: identity, proof: redact(proof), lease: lease?.id ?? null })])
   const targets = [...(fleet ? [fleetTarget(fleet)] : []), ...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)]
   await appendEvents(tx, [event(tx, 'fleet.box-returned', { cloudId: identity.nativeId, proof }, { project: instance.project, targets })])
@@ -127,11 +133,7 @@ const applyClean = async (tx: Tx, work: ProvisionWork, identity: ResourceIdentit
 
 const applyFailed = async (tx: Tx, work: ProvisionWork & { bound: AttemptRow }, identity: ResourceIdentity, why: string): Promise<void> => {
   const { instance, lease, fleet, bound } = work
-  await tx.db
-    .updateTable('instances')
-    .set({ ...unlocked(null), wiping_since: null })
-    .where('id', '=', instance.id)
-    .execute()
+  await updateInstance(tx, instance.id, { ...unlocked(null), wiping_since: null })
   const targets = [...(fleet ? [fleetTarget(fleet)] : []), ...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)]
   const payload = { cloudId: identity.nativeId, why: redact(why) }
   await appendEvents(tx, [event(tx, 'fleet.wipe-failed', payload, { project: instance.project, targets })])

@@ -12,6 +12,7 @@ import type { Provider } from '../../providers/contract.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import { hostRecord, type HostRecord } from '../../store/hosts.ts'
+import { updateInstance } from '../../store/instances.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -102,11 +103,7 @@ export const tendHost = async (context: EngineContext, lock: RowLock, work: Prov
     else if (check.kind !== 'unknown' && instance.state === 'idle') await resolveAbout(tx, 'instance', [instance.id], 'kept')
     const cause = check.kind === 'ended' ? 'host-vanished' : isDue && signs.length === 0 ? 'host-idle' : null
     const stays = instance.state === 'idle' && cause === null
-    await tx.db
-      .updateTable('instances')
-      .set({ ...unlocked(stays ? tx.now + upkeepMs : null), idle_since: idleSince })
-      .where('id', '=', instance.id)
-      .execute()
+    await updateInstance(tx, instance.id, { ...unlocked(stays ? tx.now + upkeepMs : null), idle_since: idleSince })
     if (instance.state === 'idle' && cause !== null) await openRemovals(tx, [{ instance, lease: null, attempt, cause }])
   })
   context.signals.wake('remove')

@@ -7,7 +7,7 @@ import { backendPolicy } from '../../model/removal/missing-member.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf, notFoundCountsFrom } from '../../store/attempts.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
-import { findInstance, lockInstances } from '../../store/instances.ts'
+import { findInstance, lockInstances, updateInstance } from '../../store/instances.ts'
 import { checkBy } from '../../store/lease-checks.ts'
 import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import { WaitsForBudget } from '../budget/deferral.ts'
@@ -97,7 +97,7 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
       return true
     }
     const since = decision === 'suspect' ? (instance.not_found_since ?? tx.now) : null
-    await tx.db.updateTable('instances').set({ not_found_since: since }).where('id', '=', instance.id).execute()
+    await updateInstance(tx, instance.id, { not_found_since: since })
     if (since !== null) await checkBy(tx, backend, since + confirmAfterMs(visibilitySeconds))
     return false
   })

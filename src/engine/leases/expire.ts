@@ -12,7 +12,7 @@ import { updateEach } from '../../store/bulk.ts'
 import { stillLocked, wakeRow, type Locked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds, lockInstances } from '../../store/instances.ts'
-import { leaseById, leasesByIds, type LeaseRow } from '../../store/leases.ts'
+import { leaseById, leasesByIds, updateLease, type LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
@@ -110,8 +110,7 @@ const applyDue = async (tx: Tx, context: EngineContext, rows: readonly Locked[],
   await warnIdle(tx, decided)
   await warnOfTtl(tx, context, [...leases.values()])
   for (const { decision, lease } of decided)
-    if (decision.kind === 'extend' && lease)
-      await tx.db.updateTable('leases').set({ expires_at: decision.at }).where('id', '=', lease.id).execute()
+    if (decision.kind === 'extend' && lease) await updateLease(tx, lease.id, { expires_at: decision.at })
   const settled = new Set(ended.map((one) => one.lease?.id))
   for (const lease of of('expire-provisioning')) await wakeRow(tx, 'instances', lease.instance_id)
   await updateEach(

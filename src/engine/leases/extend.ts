@@ -10,8 +10,8 @@ import { attemptById, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { lockRow, stillLocked, unlocked, type Locked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
-import { lockInstances, type InstanceRow } from '../../store/instances.ts'
-import { lockLeases, type LeaseRow } from '../../store/leases.ts'
+import { lockInstances, updateInstance, type InstanceRow } from '../../store/instances.ts'
+import { lockLeases, updateLease, type LeaseRow } from '../../store/leases.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Tx } from '../../store/store.ts'
 import { requireFull, type Actor } from '../actor.ts'
@@ -136,12 +136,7 @@ export const extendLease = async (
     const isLocked = (await stillLocked(tx, 'instances', [lock])).size > 0
     // Work that the lock displaced runs again, and a fleet records its box's new lifetime.
     const isDue = before.instance.due_at !== null || before.instance.fleet !== null
-    if (isLocked)
-      await tx.db
-        .updateTable('instances')
-        .set(unlocked(isDue ? tx.now : null))
-        .where('id', '=', before.instance.id)
-        .execute()
+    if (isLocked) await updateInstance(tx, before.instance.id, unlocked(isDue ? tx.now : null))
     if (after instanceof LeaseholdError) return after
     if (!isLocked) return new LeaseholdError('lease_state_changed', `${found.id} was not extended: it changed meanwhile; try again`)
     if (why !== null) return cannotExtend(found, `its backstop could not be moved: ${why}`)
@@ -154,7 +149,7 @@ export const extendLease = async (
       last_touched_at: tx.now,
       updated_at: tx.now,
     }
-    await tx.db.updateTable('leases').set(values).where('id', '=', found.id).execute()
+    await updateLease(tx, found.id, values)
     await recordExtension(tx, actor, after.lease, ttlSeconds)
     return null
   })

@@ -3,7 +3,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { keepLabel } from '../../model/labels/keep.ts'
 import { checkUserLabels } from '../../model/labels/index.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
-import { lockLeases } from '../../store/leases.ts'
+import { lockLeases, updateLease } from '../../store/leases.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { getLease, requireManage } from './find.ts'
@@ -33,7 +33,7 @@ export const addLabels = async (context: EngineContext, actor: Actor, key: strin
     if (changed !== undefined)
       throw new LeaseholdError('bad_request', `labels: "${changed}" is already set on ${lease.id}; use another key`)
     const labels = JSON.stringify(checkUserLabels({ ...before, ...added }))
-    await tx.db.updateTable('leases').set({ labels, updated_at: tx.now }).where('id', '=', lease.id).execute()
+    await updateLease(tx, lease.id, { labels, updated_at: tx.now })
     return lease.id
   })
   return getLease(context, actor, id)

@@ -15,7 +15,7 @@ import { appendEvents } from '../../store/events.ts'
 import { recheckBox } from '../../store/fleets.ts'
 import { leftByFork, readInstallation } from '../../store/installation.ts'
 import { instancesByIds, lockInstances } from '../../store/instances.ts'
-import { cancelCreateRequest, createRequest, leaseById, lockLeases, type LeaseRow } from '../../store/leases.ts'
+import { cancelCreateRequest, createRequest, leaseById, lockLeases, updateLease, type LeaseRow } from '../../store/leases.ts'
 import { findProject } from '../../store/projects.ts'
 import type { LeasesTable } from '../../store/schema/index.ts'
 import type { Tx } from '../../store/store.ts'
@@ -44,11 +44,7 @@ type LeaseChange = Partial<
 
 /** Increments the fence, so that the holder's request wins over any worker that has locked the row. */
 const change = async (tx: Tx, lease: LeaseRow, values: LeaseChange): Promise<void> => {
-  await tx.db
-    .updateTable('leases')
-    .set({ ...values, updated_at: tx.now, lock_owner: null, lock_until: null, lock_fence: lease.lock_fence + 1 })
-    .where('id', '=', lease.id)
-    .execute()
+  await updateLease(tx, lease.id, { ...values, updated_at: tx.now, lock_owner: null, lock_until: null, lock_fence: lease.lock_fence + 1 })
 }
 
 /** Orders the removal of the lease's box. If the create is still in progress, wakes the provision pipeline to settle it. */
@@ -240,7 +236,7 @@ export const cancelCreate = async (context: EngineContext, actor: Actor, id: str
       // A cancel also deletes a retained box.
       if (isLive(row.state) || row.release_deletes === 0) {
         await release(context, tx, actor, row, true, 'cancelled')
-        await tx.db.updateTable('leases').set({ cancelled_at: tx.now, updated_at: tx.now }).where('id', '=', id).execute()
+        await updateLease(tx, id, { cancelled_at: tx.now, updated_at: tx.now })
         await appendEvents(tx, [event(tx, 'lease.cancelled', {}, { project: row.project, actor: actor.name, targets: [leaseTarget(row)] })])
       }
     }

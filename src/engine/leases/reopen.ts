@@ -5,7 +5,7 @@ import { blockedBy } from '../../model/removal/blocks.ts'
 import { refusalOf } from '../../model/removal/record.ts'
 import { attemptById, updateAttempt } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
-import { lockInstances, type InstanceRow } from '../../store/instances.ts'
+import { lockInstances, updateInstance, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { findProject } from '../../store/projects.ts'
@@ -55,7 +55,7 @@ export const reopenKept = async (tx: Tx, actor: Actor, lease: LeaseRow, removal:
   }
   if (removal ? !(await cancelUntouchedRemoval(tx, removal)) : await hasWipeBegun(tx, instance)) return false
   const busy = { ...unlocked(null), state: 'busy', wiping_since: null, changed_at: tx.now, lock_fence: instance.lock_fence + 1 } as const
-  await tx.db.updateTable('instances').set(busy).where('id', '=', instance.id).execute()
+  await updateInstance(tx, instance.id, busy)
   await updateAttempt(tx, attempt.id, { discard: null })
   await resolveAbout(tx, 'instance', [instance.id])
   const about = { project: lease.project, scope: attempt.scope, ref: attempt.ref }

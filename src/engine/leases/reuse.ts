@@ -24,7 +24,7 @@ import type { Config } from '../../providers/contract.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { instancesByIds, machineOf, servicesOf } from '../../store/instances.ts'
-import type { LeaseRow } from '../../store/leases.ts'
+import { updateLease, type LeaseRow } from '../../store/leases.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -101,8 +101,7 @@ const restoreName = async (tx: Tx, { key, name }: Reuse, failed: LeaseRow): Prom
   const previous = earlier.find((lease) => !neverHadBox(lease) && hadKey(lease))
   if (previous?.state !== 'active') return
   const free = tx.db.updateTable('leases').set({ reuse_key: null }).where('id', '=', failed.id).where('reuse_key', '=', key)
-  if (await free.returning('id').executeTakeFirst())
-    await tx.db.updateTable('leases').set({ reuse_key: key }).where('id', '=', previous.id).execute()
+  if (await free.returning('id').executeTakeFirst()) await updateLease(tx, previous.id, { reuse_key: key })
 }
 
 const neverHadBox = (lease: LeaseRow): boolean =>
@@ -204,7 +203,7 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
       onlyKeyDiffers,
     })
   }
-  if (reuse.keep) await tx.db.updateTable('leases').set({ keep: 1, updated_at: tx.now }).where('id', '=', id).execute()
+  if (reuse.keep) await updateLease(tx, id, { keep: 1, updated_at: tx.now })
   const has = optionsOf(named.lease, reuse, tx.now)
   const differences = differencesOf(named, has, reuse, known?.drift ?? [])
   // A work tree's box routinely has longer timers, as after `run --detach`.

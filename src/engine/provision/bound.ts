@@ -5,6 +5,8 @@ import { upkeepMs } from '../../model/fleet/index.ts'
 import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
+import { updateInstance } from '../../store/instances.ts'
+import { updateLease } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { watchNow } from '../../store/watch.ts'
 import { isOnHold } from '../keeping/deadline.ts'
@@ -29,12 +31,8 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   await resolveAbout(tx, 'instance', [instance.id], 'contradiction')
   const set = { scope: attempt.scope, location: attempt.location, attempt_id: attempt.id, changed_at: tx.now }
   if (wanted.kind === 'ended' && !wanted.keepsBox) {
-    await tx.db
-      .updateTable('instances')
-      .set({ ...set, ...unlocked(null) })
-      .where('id', '=', instance.id)
-      .execute()
-    if (lease) await tx.db.updateTable('leases').set({ may_exist: 0, due_at: null }).where('id', '=', lease.id).execute()
+    await updateInstance(tx, instance.id, { ...set, ...unlocked(null) })
+    if (lease) await updateLease(tx, lease.id, { may_exist: 0, due_at: null })
     return openRemovals(tx, [{ instance, lease, attempt, cause: endedCause[wanted.cause] }])
   }
   const keeps = wanted.kind === 'ended'
@@ -42,20 +40,16 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   const waits = lease === null
   if (keeps || (ready && lease !== null && (await isOnHold(tx, { lease, attempt }, tx.now)))) await watchNow(tx, [attempt.id])
   const nextDue = waits ? tx.now + upkeepMs : null
-  await tx.db
-    .updateTable('instances')
-    .set({
-      ...set,
-      state: !done ? 'provisioning' : waits ? 'idle' : 'busy',
-      ...unlocked(!done ? tx.now + bootPollMs(tx.now - (attempt.called_at ?? tx.now)) : nextDue),
-      ...(instance.host_zone === null ? {} : { idle_since: tx.now }),
-      // Counted from before the call, so that the box lives at least this long.
-      ...(fleet === null
-        ? {}
-        : { dead_at: (attempt.called_at ?? tx.now) + lifetimeMs(lease, attempt.called_at ?? tx.now), checked_at: tx.now }),
-    })
-    .where('id', '=', instance.id)
-    .execute()
+  await updateInstance(tx, instance.id, {
+    ...set,
+    state: !done ? 'provisioning' : waits ? 'idle' : 'busy',
+    ...unlocked(!done ? tx.now + bootPollMs(tx.now - (attempt.called_at ?? tx.now)) : nextDue),
+    ...(instance.host_zone === null ? {} : { idle_since: tx.now }),
+    // Counted from before the call, so that the box lives at least this long.
+    ...(fleet === null
+      ? {}
+      : { dead_at: (attempt.called_at ?? tx.now) + lifetimeMs(lease, attempt.called_at ?? tx.now), checked_at: tx.now }),
+  })
   if (!done) return
   if (ready) await recordHealth(tx, work.backend, { kind: 'created' })
   const cloudId = attempt.native_id ?? attempt.ref
@@ -65,20 +59,12 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   }
   if (keeps) {
     const until = lease.retain_until ?? tx.now + retainSeconds * 1000
-    await tx.db
-      .updateTable('leases')
-      .set({ may_exist: 0, retain_until: until, due_at: tx.now, updated_at: tx.now })
-      .where('id', '=', lease.id)
-      .execute()
+    await updateLease(tx, lease.id, { may_exist: 0, retain_until: until, due_at: tx.now, updated_at: tx.now })
     return
   }
   // The idle timeout starts now.
   const end = Math.max(lease.expires_at, expiresAt({ ...leaseFacts(lease), lastTouchedAt: tx.now }))
-  await tx.db
-    .updateTable('leases')
-    .set({ state: 'active', may_exist: 0, updated_at: tx.now, last_touched_at: tx.now, expires_at: end })
-    .where('id', '=', lease.id)
-    .execute()
+  await updateLease(tx, lease.id, { state: 'active', may_exist: 0, updated_at: tx.now, last_touched_at: tx.now, expires_at: end })
   const targets = [leaseTarget(lease), instanceTarget(instance)]
   await appendEvents(tx, [event(tx, 'lease.active', { cloudId, adopted }, { project: instance.project, targets })])
 }

@@ -19,8 +19,8 @@ import {
 } from '../../store/attempts.ts'
 import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
-import { instancesByIds } from '../../store/instances.ts'
-import { leaseById } from '../../store/leases.ts'
+import { instancesByIds, updateInstance } from '../../store/instances.ts'
+import { leaseById, updateLease } from '../../store/leases.ts'
 import { progressingLeftovers } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import { makeMac } from '../identity/keyring.ts'
@@ -66,19 +66,14 @@ export const beginCall = async (
 ): Promise<{ attempt: AttemptRow; mac: string | null } | null> => {
   const own = await pinInstallation(tx)
   if (own?.installation_id !== caller.installation) {
-    if ((await stillLocked(tx, 'instances', [lock])).size > 0)
-      await tx.db
-        .updateTable('instances')
-        .set(unlocked(tx.now + restartMs))
-        .where('id', '=', work.instance.id)
-        .execute()
+    if ((await stillLocked(tx, 'instances', [lock])).size > 0) await updateInstance(tx, work.instance.id, unlocked(tx.now + restartMs))
     return null
   }
   const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt || fresh.attempt.id !== work.attempt?.id || fresh.attempt.outcome !== 'open') return null
   if (fresh.attempt.called_at !== work.attempt.called_at) return null
   if (fresh.wanted.kind !== 'wanted') {
-    await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
+    await updateInstance(tx, fresh.instance.id, unlocked(tx.now))
     return null
   }
   const { id, scope, ref, token, called_at: calledAt, mac_key: firstKey, repeats } = fresh.attempt
@@ -157,11 +152,7 @@ const awaitAddress = async (tx: Tx, work: ProvisionWork, attempt: AttemptRow, er
   const [first] = rejectedPlacements(work)
   const cause = first ? `; the first refusal: ${first.error}` : ''
   await showReason(tx, work, `waiting for a public address in ${attempt.location}, while those of refused machines are deleted${cause}`)
-  await tx.db
-    .updateTable('instances')
-    .set(unlocked(tx.now + addressRetryMs))
-    .where('id', '=', work.instance.id)
-    .execute()
+  await updateInstance(tx, work.instance.id, unlocked(tx.now + addressRetryMs))
 }
 
 /**
@@ -204,7 +195,7 @@ export const applyThrottled = async (tx: Tx, lock: RowLock, work: ProvisionWork)
   const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt || fresh.attempt.outcome !== 'open') return
   await updateAttempt(tx, fresh.attempt.id, { called_at: null, called_by: null })
-  await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
+  await updateInstance(tx, fresh.instance.id, unlocked(tx.now))
 }
 
 /** Keeps any identity known so far. The call is then repeated, or the attempt looked up. */
@@ -218,15 +209,11 @@ export const applyUncertain = async (
   const attempt = work.attempt as AttemptRow
   const error = redact(outcome.message)
   await updateAttempt(tx, attempt.id, { error, ...(outcome.resource ? identityColumns(outcome.resource) : {}) })
-  if (work.lease) await tx.db.updateTable('leases').set({ may_exist: 1, updated_at: tx.now }).where('id', '=', work.lease.id).execute()
+  if (work.lease) await updateLease(tx, work.lease.id, { may_exist: 1, updated_at: tx.now })
   const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt) return
   const { repeats } = fresh.attempt
   const waitMs = provider.createIsRepeatable && repeats < mostRepeats ? repeatDelayMs(repeats) : nextLookUpMs(provider.visibilitySeconds)
-  await tx.db
-    .updateTable('instances')
-    .set({ ...unlocked(tx.now + waitMs), changed_at: tx.now })
-    .where('id', '=', fresh.instance.id)
-    .execute()
+  await updateInstance(tx, fresh.instance.id, { ...unlocked(tx.now + waitMs), changed_at: tx.now })
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.uncertain', { number: attempt.number, error })])
 }

@@ -7,12 +7,13 @@ import type { Provider } from '../../providers/contract.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import { attemptsOf, companionsOf, insertOpenAttempt, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
+import { updateLease } from '../../store/leases.ts'
 import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { outOfReachMs } from '../backends/reachability.ts'
 import { recordedDeadline } from '../keeping/deadline.ts'
-import { terminateInstances } from '../../store/instances.ts'
+import { terminateInstances, updateInstance } from '../../store/instances.ts'
 import { failLease } from '../fail-lease.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { event, leaseTarget, instanceTarget } from '../record.ts'
@@ -35,14 +36,10 @@ export const attemptEvent = <Code extends EventCode>(
 const terminate = async (tx: Tx, work: ProvisionWork): Promise<void> => {
   const unresolved = (await attemptsOf(tx, [work.instance.id])).filter((one) => one.outcome !== 'absent')
   if (unresolved.length > 0) {
-    await tx.db
-      .updateTable('instances')
-      .set({ ...unlocked(null), state: 'terminating', changed_at: tx.now })
-      .where('id', '=', work.instance.id)
-      .execute()
+    await updateInstance(tx, work.instance.id, { ...unlocked(null), state: 'terminating', changed_at: tx.now })
     return markGaveUp(tx, [work.instance.id])
   }
-  await tx.db.updateTable('instances').set(unlocked(null)).where('id', '=', work.instance.id).execute()
+  await updateInstance(tx, work.instance.id, unlocked(null))
   await terminateInstances(tx, [work.instance])
 }
 
@@ -50,7 +47,7 @@ const terminate = async (tx: Tx, work: ProvisionWork): Promise<void> => {
 export const failWithoutBox = async (tx: Tx, { lease, instance }: ProvisionWork, code: string, error: string): Promise<void> => {
   if (!lease) return
   const noBox = { may_exist: 0, due_at: null, retained_at: null, retain_until: null }
-  await tx.db.updateTable('leases').set(noBox).where('id', '=', lease.id).execute()
+  await updateLease(tx, lease.id, noBox)
   await failLease(tx, lease, { code, error }, { targets: [leaseTarget(lease), instanceTarget(instance)] })
 }
 
@@ -60,7 +57,7 @@ export const closeUncalled = async (tx: Tx, lock: RowLock, work: ProvisionWork):
   if (!fresh) return
   // A worker may have begun the call before this lock was taken, so the attempt must be looked up first.
   if (fresh.attempt?.outcome === 'open' && fresh.attempt.called_at !== null) {
-    await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
+    await updateInstance(tx, fresh.instance.id, unlocked(tx.now))
     return
   }
   if (fresh.attempt?.outcome === 'open') {
@@ -78,18 +75,14 @@ export const closeUncalled = async (tx: Tx, lock: RowLock, work: ProvisionWork):
 export const applyOutOfReach = async (tx: Tx, lock: RowLock, work: ProvisionWork, why: string): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (!fresh) return
-  await tx.db
-    .updateTable('instances')
-    .set(unlocked(tx.now + outOfReachMs))
-    .where('id', '=', fresh.instance.id)
-    .execute()
+  await updateInstance(tx, fresh.instance.id, unlocked(tx.now + outOfReachMs))
   const uncalled = fresh.attempt?.outcome === 'open' && fresh.attempt.called_at === null ? fresh.attempt : null
   if (uncalled && fresh.fleet) await updateAttempt(tx, uncalled.id, { error: redact(why) })
   const isUnknown = fresh.attempt?.outcome === 'open' && fresh.attempt.called_at !== null
   if (!isUnknown || fresh.wanted.kind !== 'ended' || fresh.lease === null || !isLive(fresh.lease.state)) return
   const error = `the lease expired before the result of its create could be looked up: ${why}`
   await failWithoutBox(tx, fresh, 'lease_expired', error)
-  await tx.db.updateTable('leases').set({ may_exist: 1 }).where('id', '=', fresh.lease.id).execute()
+  await updateLease(tx, fresh.lease.id, { may_exist: 1 })
 }
 
 /** Every attempt is verified as absent, and no further one is made. */
@@ -113,11 +106,7 @@ export const openNextAttempt = async (tx: Tx, lock: RowLock, work: ProvisionWork
 export const insertNextAttempt = async (tx: Tx, fresh: ProvisionWork & { attempt: AttemptRow }, delayMs = 0): Promise<void> => {
   const last = fresh.attempt
   await insertOpenAttempt(tx, { ...last, number: last.number + 1 }, last.deadline_at - last.opened_at)
-  await tx.db
-    .updateTable('instances')
-    .set(unlocked(tx.now + delayMs))
-    .where('id', '=', fresh.instance.id)
-    .execute()
+  await updateInstance(tx, fresh.instance.id, unlocked(tx.now + delayMs))
 }
 
 /** Deletes a box that cannot be used. If `retry` is set and attempts remain, another is created under the same ref; otherwise the lease fails. */

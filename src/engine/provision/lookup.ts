@@ -5,6 +5,7 @@ import type { FoundResource, Provider, ResourceIdentity } from '../../providers/
 import { attemptById, identityColumns, updateAttempt, visibilityOf, withVisibility, type AttemptRow } from '../../store/attempts.ts'
 import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
+import { updateInstance } from '../../store/instances.ts'
 import type { Tx } from '../../store/store.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { RowLock } from '../pipeline/index.ts'
@@ -19,11 +20,7 @@ const contradictionRetryMs = 300_000
 /** Unlocks the row, if the fence still matches, and makes it due in `ms`; null: never. */
 export const retryAfter = async (tx: Tx, lock: RowLock, work: ProvisionWork, ms: number | null): Promise<void> => {
   if ((await stillLocked(tx, 'instances', [lock])).size === 0) return
-  await tx.db
-    .updateTable('instances')
-    .set(unlocked(ms === null ? null : tx.now + ms))
-    .where('id', '=', work.instance.id)
-    .execute()
+  await updateInstance(tx, work.instance.id, unlocked(ms === null ? null : tx.now + ms))
 }
 
 /** Reported at once, because it may be permanent and delays every uncertain create in the account. */

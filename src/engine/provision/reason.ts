@@ -1,4 +1,5 @@
 /** The progress text of a lease whose box is not ready yet. */
+import { updateLease } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import type { ProvisionWork } from './load.ts'
 
@@ -16,6 +17,6 @@ const retryReason = ({ attempts }: ProvisionWork): string | null => {
 export const showReason = async (tx: Tx, work: ProvisionWork, waitsFor: string | null = null): Promise<boolean> => {
   const text = (waitsFor ?? retryReason(work))?.replaceAll(': ', ' - ') ?? null
   if (work.lease === null || work.lease.progress === text) return false
-  await tx.db.updateTable('leases').set({ progress: text }).where('id', '=', work.lease.id).execute()
+  await updateLease(tx, work.lease.id, { progress: text })
   return true
 }

@@ -1,5 +1,6 @@
 /** Unlocks an instance and schedules its next upkeep. */
 import { unlocked } from '../../store/due.ts'
+import { updateInstance } from '../../store/instances.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { reload, type ProvisionWork } from './load.ts'
@@ -22,9 +23,5 @@ export const reschedule = (
     const { dueIn, ...values } = change
     // A removal has taken over the instance, so it must not return to this queue (I9).
     const over = fresh.instance.state === 'terminating' || fresh.instance.state === 'terminated'
-    await tx.db
-      .updateTable('instances')
-      .set(over ? unlocked(null) : { ...values, ...unlocked(dueIn === null ? null : tx.now + dueIn) })
-      .where('id', '=', fresh.instance.id)
-      .execute()
+    await updateInstance(tx, fresh.instance.id, over ? unlocked(null) : { ...values, ...unlocked(dueIn === null ? null : tx.now + dueIn) })
   })

@@ -7,7 +7,7 @@ import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { lockIn, updateEach } from '../../store/bulk.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds, terminateInstances } from '../../store/instances.ts'
-import type { LeaseRow } from '../../store/leases.ts'
+import { updateLease, type LeaseRow } from '../../store/leases.ts'
 import { closeGivenUp, markGone, markHidden } from '../../store/removal-writes.ts'
 import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
@@ -142,8 +142,7 @@ export const writeFinished = async (tx: Tx, items: readonly Finished[], locks?: 
     .filter(({ isRetained }) => isRetained)
     .flatMap((pass) => locked.get(pass) ?? [])
     .filter((lease) => lease.release_deletes === 0)
-  for (const { id } of retained)
-    await tx.db.updateTable('leases').set({ release_deletes: 1, retain_until: null, due_at: null }).where('id', '=', id).execute()
+  for (const { id } of retained) await updateLease(tx, id, { release_deletes: 1, retain_until: null, due_at: null })
   const events = finished.map(({ pass, step: { proofs } }) =>
     event(
       tx,

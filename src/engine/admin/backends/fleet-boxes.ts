@@ -7,7 +7,7 @@ import { attemptsOf } from '../../../store/attempts.ts'
 import { wakeRow } from '../../../store/due.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { fleetById, fleetId, type FleetRow } from '../../../store/fleets.ts'
-import { lockInstances } from '../../../store/instances.ts'
+import { lockInstances, updateInstance } from '../../../store/instances.ts'
 import type { Session } from '../../../store/store.ts'
 import { projectFor, requireFull, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
@@ -80,7 +80,7 @@ export const replaceFleetBox = async (
     if (row?.state !== 'idle' || row.lease_id !== null)
       throw new LeaseholdError('in_use', `box ${box.name} is not idle, and only an idle box can be replaced; ${listing}`)
     if (row.replace_cause === null) {
-      await tx.db.updateTable('instances').set({ replace_cause: 'fleet-replaced' }).where('id', '=', row.id).execute()
+      await updateInstance(tx, row.id, { replace_cause: 'fleet-replaced' })
       const about = { project, actor: actor.name, targets: [fleetTarget(fleet), instanceTarget(row)] }
       await appendEvents(tx, [event(tx, 'fleet.replace-requested', { box: row.name }, about)])
       await wakeRow(tx, 'fleets', fleet.id)

@@ -3,7 +3,7 @@ import { LeaseholdError } from '../../../model/errors.ts'
 import { isLive } from '../../../model/lease/index.ts'
 import { attemptsOf } from '../../../store/attempts.ts'
 import { unlocked } from '../../../store/due.ts'
-import { instancesByIds, lockInstances } from '../../../store/instances.ts'
+import { instancesByIds, lockInstances, updateInstance } from '../../../store/instances.ts'
 import { lockLeases } from '../../../store/leases.ts'
 import { unfinishedRemovalsOf } from '../../../store/removals.ts'
 import { seesProject, type Actor } from '../../actor.ts'
@@ -28,7 +28,7 @@ export const removalOfStrandedBox = async (context: EngineContext, actor: Actor,
     if (lease && (isLive(lease.state) || lease.release_deletes === 0)) throw refusal(`run "leasehold stop ${lease.id}" first`)
     // A worker that is looking the create up loses its lock.
     const values = { ...unlocked(null), lock_fence: instance.lock_fence + 1, wiping_since: null }
-    await tx.db.updateTable('instances').set(values).where('id', '=', instance.id).execute()
+    await updateInstance(tx, instance.id, values)
     await resolveAbout(tx, 'instance', [id], 'stuck')
     await openRemovals(tx, [{ instance, lease, attempt, cause: 'account-lost', actor: actor.name }])
     const [removal] = await unfinishedRemovalsOf(tx, [attempt.id])
