@@ -14,6 +14,12 @@ export type InstanceRow = Selectable<InstancesTable>
 
 export const instancesByIds = (session: Session, ids: readonly string[]): Promise<InstanceRow[]> => rowsIn(session, 'instances', 'id', ids)
 
+/** The instances that these leases or attempts refer to. */
+export const instancesOf = (session: Session, rows: readonly { instance_id: string }[]): Promise<InstanceRow[]> => {
+  const ids = rows.map((row) => row.instance_id)
+  return instancesByIds(session, ids)
+}
+
 /** Locks the rows for this transaction. */
 export const lockInstances = (tx: Tx, ids: readonly string[]): Promise<InstanceRow[]> => rowsIn(tx, 'instances', 'id', ids, { lock: true })
 

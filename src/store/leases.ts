@@ -15,6 +15,12 @@ export type CreateRequestRow = Selectable<CreateRequestsTable>
 
 export const leasesByIds = (session: Session, ids: readonly string[]): Promise<LeaseRow[]> => rowsIn(session, 'leases', 'id', ids)
 
+/** The leases that these instances or removals refer to. */
+export const leasesOf = (session: Session, rows: readonly { lease_id: string | null }[]): Promise<LeaseRow[]> => {
+  const ids = rows.flatMap((row) => row.lease_id ?? [])
+  return leasesByIds(session, ids)
+}
+
 /** Locks the rows for this transaction. */
 export const lockLeases = (tx: Tx, ids: readonly string[]): Promise<LeaseRow[]> => rowsIn(tx, 'leases', 'id', ids, { lock: true })
 

@@ -6,10 +6,9 @@ import { step } from '../../model/explain/next-step.ts'
 import { decideFleet, isReady, earlyEnds } from '../../model/fleet/index.ts'
 import { replacementQueue } from '../../model/fleet/replace.ts'
 import { findBackend } from '../../store/backends.ts'
-import { rowsIn } from '../../store/bulk.ts'
 import { fleetById, type FleetRow } from '../../store/fleets.ts'
 import type { InstanceRow } from '../../store/instances.ts'
-import type { LeaseRow } from '../../store/leases.ts'
+import { leasesOf, type LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { readCreateError, readFleetState } from '../fleet/members.ts'
@@ -100,12 +99,7 @@ export const explainFleet = async (session: Session, context: EngineContext, row
     const cause = blocked.has(id) ? undefined : causes.get(id)
     return cause ? [`Box ${name}: ${forecastText(forecastOf({ causes: [cause], next: [] }), now).join(' ')}`] : []
   })
-  const leases = await rowsIn(
-    session,
-    'leases',
-    'id',
-    members.flatMap((member) => member.lease_id ?? []),
-  )
+  const leases = await leasesOf(session, members)
   const retained = new Set<string | null>(
     leases.filter((lease) => lease.state === 'released' && lease.release_deletes === 0).map(({ id }) => id),
   )

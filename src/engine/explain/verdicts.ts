@@ -1,4 +1,5 @@
 /** The sweep verdicts stored in findings, with everything that blocks the deletion. Shared by `explain`, `sweep` and `orphans`. */
+import { byId } from '../../lib/by-id.ts'
 import type { PlanDecision } from '../../model/sweep/limits.ts'
 import { explain, type Explanation, type ExplainInput } from '../../model/explain/index.ts'
 import { isEligible, type Quarantine } from '../../model/sweep/quarantine.ts'
@@ -8,7 +9,7 @@ import { verdictReasons, type VerdictReason } from '../../model/sweep/verdict-re
 import type { Verdict } from '../../model/sweep/verdict-case.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import type { FindingRow } from '../../store/findings.ts'
-import { instancesByIds } from '../../store/instances.ts'
+import { instancesOf } from '../../store/instances.ts'
 import { openRemovalsOf, type RemovalRow } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
 import type { AttemptId } from '../../model/ids.ts'
@@ -79,15 +80,8 @@ export const statusesOf = async (
 ): Promise<OrphanStatus[]> => {
   if (subjects.length === 0) return []
   const attemptIds = subjects.flatMap((one) => (one.attemptId === null ? [] : [one.attemptId as AttemptId]))
-  const attempts = new Map((await rowsIn(session, 'attempts', 'id', attemptIds)).map((row) => [row.id as string, row]))
-  const instances = new Map(
-    (
-      await instancesByIds(
-        session,
-        [...attempts.values()].map((row) => row.instance_id),
-      )
-    ).map((row) => [row.id as string, row]),
-  )
+  const attempts = byId(await rowsIn(session, 'attempts', 'id', attemptIds))
+  const instances = byId(await instancesOf(session, [...attempts.values()]))
   const removals = new Map((await openRemovalsOf(session, attemptIds)).map((row): [string, RemovalRow] => [row.attempt_id, row]))
   const { holds, frozenScopes } = await readObstacles(session, now)
   return subjects.map((one) => {

@@ -2,6 +2,7 @@
  * Sizes warm pools. Missing boxes are reserved for the provision pipeline, and surplus, old or replaced ones get a removal. The
  * pipeline is level-triggered: each run decides from the current state, so a lost signal loses no work.
  */
+import { byId } from '../../lib/by-id.ts'
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -29,14 +30,8 @@ const unreachedMs = 60_000
 const removeIdle = async (tx: Tx, remove: FleetDecision['remove']): Promise<void> => {
   const causes = new Map(remove.map((one) => [one.id, one.cause]))
   const idle = (await lockInstances(tx, [...causes.keys()])).filter((row) => row.state === 'idle' && row.lease_id === null)
-  const attempts = new Map(
-    (
-      await attemptsOf(
-        tx,
-        idle.map((row) => row.id),
-      )
-    ).map((row) => [row.id, row]),
-  )
+  const idleIds = idle.map((row) => row.id)
+  const attempts = byId(await attemptsOf(tx, idleIds))
   for (const instance of idle) {
     const attempt = instance.attempt_id === null ? undefined : attempts.get(instance.attempt_id)
     const cause = causes.get(instance.id)

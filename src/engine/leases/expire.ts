@@ -2,6 +2,7 @@
  * Expires leases. A heartbeat moves `expires_at` but not `due_at`, so a due lease may only need rescheduling. This pipeline also opens the
  * reminders of retained boxes.
  */
+import { byId } from '../../lib/by-id.ts'
 import { coalesce } from '../../lib/coalesce.ts'
 import { dueAfterCheck } from '../../model/lease/ending.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
@@ -83,7 +84,7 @@ const warnIdle = async (tx: Tx, decided: readonly Outcome[]): Promise<void> => {
 
 /** @param mine the rows that this transaction may write, by their ids */
 const applyDue = async (tx: Tx, context: EngineContext, rows: readonly Locked[], mine: Iterable<string>): Promise<Outcome[]> => {
-  const leases = new Map((await leasesByIds(tx, [...mine])).map((row) => [row.id as string, row]))
+  const leases = byId(await leasesByIds(tx, [...mine]))
   const fences = new Map(rows.map((row) => [row.id, row.fence]))
   const decided = rows.map((one): Outcome => {
     const lease = leases.get(one.id) ?? null
@@ -92,15 +93,9 @@ const applyDue = async (tx: Tx, context: EngineContext, rows: readonly Locked[],
   const of = (kind: DueDecision['kind']): LeaseRow[] =>
     decided.flatMap((one) => (one.decision.kind === kind && one.lease ? [one.lease] : []))
   const expiring = of('expire')
-  const instances = new Map(
-    (
-      await lockInstances(
-        tx,
-        expiring.map((lease) => lease.instance_id),
-      )
-    ).map((row) => [row.id, row]),
-  )
-  const attempts = new Map((await attemptsOf(tx, [...instances.keys()])).map((row) => [row.id, row]))
+  const instanceIds = expiring.map((lease) => lease.instance_id)
+  const instances = byId(await lockInstances(tx, instanceIds))
+  const attempts = byId(await attemptsOf(tx, [...instances.keys()]))
   const ended = expiring.flatMap((lease): RemovalRequest[] => {
     const instance = instances.get(lease.instance_id)
     const attempt = instance?.attempt_id ? attempts.get(instance.attempt_id) : undefined

@@ -1,4 +1,5 @@
 /** API views of leases and instances. */
+import { byId } from '../../lib/by-id.ts'
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
 import { failingOf, goneOf, isOutOfReach, refusalOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
@@ -15,7 +16,7 @@ import { rowsIn } from '../../store/bulk.ts'
 import { waitsUntil } from '../../store/due.ts'
 import { openUnderRefs } from '../../store/findings.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../../store/installation.ts'
-import { instancesByIds, machineOf, servicesOf, type InstanceRow } from '../../store/instances.ts'
+import { machineOf, servicesOf, instancesOf, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { removalsOfInstances, type RemovalRow } from '../../store/removals.ts'
@@ -216,14 +217,7 @@ export const leaseView = (
 
 /** The views of many leases in at most seven statements, in the order given. */
 export const leaseViews = async (session: Session, leases: readonly LeaseRow[], now: number): Promise<LeaseView[]> => {
-  const instances = new Map(
-    (
-      await instancesByIds(
-        session,
-        leases.map((lease) => lease.instance_id),
-      )
-    ).map((row) => [row.id, row]),
-  )
+  const instances = byId(await instancesOf(session, leases))
   const attempts = Map.groupBy(await attemptsOf(session, [...instances.keys()]), (row) => row.instance_id)
   const instanceIds = [...new Set(leases.map((lease) => lease.instance_id))]
   const removals = Map.groupBy(await removalsOfInstances(session, instanceIds), (row) => row.instance_id)

@@ -1,5 +1,6 @@
 /** Turns eligible orphans into removals, within the limits and only with verified ownership (I6, I8). */
 import { sql } from 'kysely'
+import { byId } from '../../lib/by-id.ts'
 import { redact } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { isEligible } from '../../model/sweep/quarantine.ts'
@@ -10,9 +11,8 @@ import { countsFor, type Inventory } from '../../model/sweep/inventory.ts'
 import { canariesOf, type Canary, type LimitPolicy, type PlanDecision, type PlanEntry } from '../../model/sweep/limits.ts'
 import { planWith, type ApprovedPlan, type Granted } from '../../model/sweep/plans.ts'
 import type { Session, Tx } from '../../store/store.ts'
-import type { AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
-import { instancesByIds } from '../../store/instances.ts'
+import { instancesOf } from '../../store/instances.ts'
 import { isInState, unfinishedRemovalsOf } from '../../store/removals.ts'
 import type { AttemptId, InstanceId, Ref } from '../../model/ids.ts'
 import type { RemovalEvidence } from '../../model/removal/evidence.ts'
@@ -216,15 +216,8 @@ export const beginPlan = async (tx: Tx, entries: readonly OrphanEntry[], basis: 
   const attemptIds = entries.flatMap(({ recorded }) =>
     recorded.classified.verdict.kind === 'orphan' ? [recorded.classified.verdict.proofs[0]?.attemptId ?? ''] : [],
   )
-  const attempts = new Map((await rowsIn(tx, 'attempts', 'id', attemptIds)).map((row): [string, AttemptRow] => [row.id, row]))
-  const instances = new Map(
-    (
-      await instancesByIds(
-        tx,
-        [...attempts.values()].map((row) => row.instance_id),
-      )
-    ).map((row) => [row.id, row]),
-  )
+  const attempts = byId(await rowsIn(tx, 'attempts', 'id', attemptIds))
+  const instances = byId(await instancesOf(tx, [...attempts.values()]))
   const findings = await findingsOf(tx, entries, basis)
   const ended = entries.flatMap((entry): RemovalRequest[] => {
     const { recorded, provider } = entry

@@ -11,7 +11,7 @@ import type { Config } from '../../../providers/contract.ts'
 import { attemptsOf, usedLocations } from '../../../store/attempts.ts'
 import type { BackendRow } from '../../../store/backends.ts'
 import { rowsIn } from '../../../store/bulk.ts'
-import { leasesByIds } from '../../../store/leases.ts'
+import { leasesOf } from '../../../store/leases.ts'
 import { readObstacles } from '../../../store/obstacles.ts'
 import { unfinishedRemovals } from '../../../store/removals.ts'
 import type { Session, Tx } from '../../../store/store.ts'
@@ -82,10 +82,7 @@ const openBoxes = async (session: Session, { project, name }: BackendRow): Promi
     .where('state', '<>', 'terminated')
     .where('created_at', '>=', since)
     .execute()
-  const leases = await leasesByIds(
-    session,
-    instances.flatMap((row) => row.lease_id ?? []),
-  )
+  const leases = await leasesOf(session, instances)
   const inUse = new Map(leases.filter((row) => isLive(row.state) || row.release_deletes === 0).map((row) => [row.id, row]))
   const attempts = await attemptsOf(
     session,

@@ -1,9 +1,10 @@
 /** Reads instances, limited to the projects that the token can see. */
+import { byId } from '../../../lib/by-id.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { InstanceState, InstanceView } from '../../../model/wire/index.ts'
 import { shownBy, type ReportFilter } from '../../../model/reports/filter.ts'
 import { boundKinds, findInstance, listInstances as list } from '../../../store/instances.ts'
-import { leasesByIds, type LeaseRow } from '../../../store/leases.ts'
+import { leasesOf } from '../../../store/leases.ts'
 import { requireFull, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown, requireLabel } from '../../reports/validate-filters.ts'
@@ -33,14 +34,7 @@ export const listInstances = async (
       session,
       rows.map((row) => row.id),
     )
-    const leases = new Map(
-      (
-        await leasesByIds(
-          session,
-          rows.flatMap((row) => row.lease_id ?? []),
-        )
-      ).map((row): [string, LeaseRow] => [row.id, row]),
-    )
+    const leases = byId(await leasesOf(session, rows))
     return views.map((view) => {
       const lease = leases.get(view.leaseID ?? '')
       const kind = kinds.get(view.id)

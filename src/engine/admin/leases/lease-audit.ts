@@ -1,4 +1,5 @@
 /** `lease-audit`: leases with unfinished cleanup, each with a fresh read from its provider. */
+import { byId } from '../../../lib/by-id.ts'
 import { counted } from '../../../lib/counted.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { systemActor } from '../../../model/removal/evidence.ts'
@@ -11,7 +12,7 @@ import { LeaseholdError } from '../../../model/errors.ts'
 import { leaseStates, type AuditRow, type LeaseState } from '../../../model/wire/index.ts'
 import { attemptsOf, identityOf, type AttemptRow } from '../../../store/attempts.ts'
 import { listBackends } from '../../../store/backends.ts'
-import { instancesByIds, type InstanceRow } from '../../../store/instances.ts'
+import { instancesOf, type InstanceRow } from '../../../store/instances.ts'
 import { leasesWithDebt, listLeases, type LeaseRow } from '../../../store/leases.ts'
 import { removalsOfLeases, type RemovalRow } from '../../../store/removals.ts'
 import type { Session } from '../../../store/store.ts'
@@ -67,14 +68,7 @@ const closedOf = (
 }
 
 const load = async (session: Session, leases: readonly LeaseRow[]): Promise<AuditedLease[]> => {
-  const instances = new Map(
-    (
-      await instancesByIds(
-        session,
-        leases.map((lease) => lease.instance_id),
-      )
-    ).map((row) => [row.id, row]),
-  )
+  const instances = byId(await instancesOf(session, leases))
   const attempts = Map.groupBy(await attemptsOf(session, [...instances.keys()]), (row) => row.instance_id)
   const removals = Map.groupBy(
     await removalsOfLeases(

@@ -1,4 +1,5 @@
 /** Shows removals to operators: progress, whether they are stuck, and the next step. */
+import { byId } from '../../../lib/by-id.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { contradictedRemovals } from '../../remove/findings.ts'
 import { manualSteps } from '../../remove/remaining.ts'
@@ -27,7 +28,7 @@ import { listBackends } from '../../../store/backends.ts'
 import { rowsIn } from '../../../store/bulk.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../../../store/installation.ts'
 import { fixedBackstopAt, recordedMachine, type AttemptRow } from '../../../store/attempts.ts'
-import type { LeaseRow } from '../../../store/leases.ts'
+import { leasesOf, type LeaseRow } from '../../../store/leases.ts'
 import type { Session } from '../../../store/store.ts'
 import { waitsUntil } from '../../../store/due.ts'
 import { removalsByIds, unfinishedRemovals, type RemovalRow } from '../../../store/removals.ts'
@@ -89,20 +90,9 @@ interface Related {
 
 /** Loads the rows that the views of these removals need. */
 const loadRelated = async (session: Session, rows: readonly RemovalRow[]): Promise<(row: RemovalRow) => Related> => {
-  const leaseRows = await rowsIn(
-    session,
-    'leases',
-    'id',
-    rows.flatMap((row) => row.lease_id ?? []),
-  )
-  const attemptRows = await rowsIn(
-    session,
-    'attempts',
-    'id',
-    rows.map((row) => row.attempt_id),
-  )
-  const leases = new Map(leaseRows.map((row) => [row.id, row]))
-  const attempts = new Map(attemptRows.map((row) => [row.id, row]))
+  const leases = byId(await leasesOf(session, rows))
+  const attemptIds = rows.map((row) => row.attempt_id)
+  const attempts = byId(await rowsIn(session, 'attempts', 'id', attemptIds))
   const configs = new Map((await listBackends(session, null)).map((row) => [`${row.project}/${row.name}`, row.config]))
   const own = await readInstallation(session)
   const contradicted = await contradictedRemovals(session, rows)

@@ -1,8 +1,10 @@
 /** The owner, resource kinds and labels of findings, for report filters. */
+import { byId } from '../../../lib/by-id.ts'
 import type { ReportFacts } from '../../../model/reports/filter.ts'
 import { membersOf, readEvidence } from '../../../model/findings/evidence.ts'
 import { rowsIn } from '../../../store/bulk.ts'
 import type { FindingRow } from '../../../store/findings.ts'
+import { instancesOf } from '../../../store/instances.ts'
 import type { LeaseRow } from '../../../store/leases.ts'
 import type { Session } from '../../../store/store.ts'
 
@@ -29,7 +31,7 @@ const leasesOf = async (session: Session, rows: readonly FindingRow[]): Promise<
       return id === undefined ? [] : [[row.id, id]]
     }),
   )
-  const leases = new Map((await rowsIn(session, 'leases', 'id', [...named.values()])).map((row): [string, LeaseRow] => [row.id, row]))
+  const leases = byId(await rowsIn(session, 'leases', 'id', [...named.values()]))
   return new Map(
     rows.flatMap((row): [string, LeaseRow][] => {
       const lease = leases.get(named.get(row.id) ?? '')
@@ -44,27 +46,14 @@ const kindsOf = async (
   rows: readonly FindingRow[],
   leases: ReadonlyMap<string, LeaseRow>,
 ): Promise<Map<string, string>> => {
-  const instances = await rowsIn(
-    session,
-    'instances',
-    'id',
-    [...leases.values()].map((lease) => lease.instance_id),
-  )
+  const instances = await instancesOf(session, [...leases.values()])
   const bound = new Map(instances.map((row): [string, string | null] => [row.id, row.attempt_id]))
   const attemptOf = (row: FindingRow): string | null => row.attempt_id ?? bound.get(leases.get(row.id)?.instance_id ?? '') ?? null
-  const attempts = new Map(
-    (
-      await rowsIn(
-        session,
-        'attempts',
-        'id',
-        rows.flatMap((row) => attemptOf(row) ?? []),
-      )
-    ).map((row): [string, string | null] => [row.id, row.kind]),
-  )
+  const attemptIds = rows.flatMap((row) => attemptOf(row) ?? [])
+  const attempts = byId(await rowsIn(session, 'attempts', 'id', attemptIds))
   return new Map(
     rows.flatMap((row): [string, string][] => {
-      const kind = attempts.get(attemptOf(row) ?? '') ?? null
+      const kind = attempts.get(attemptOf(row) ?? '')?.kind ?? null
       return kind === null ? [] : [[row.id, kind]]
     }),
   )
