@@ -1,6 +1,7 @@
 /** The client of the coordinator's HTTP API. Every call has a deadline, and an idempotent call can be retried. Redirects are not followed. */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { parseJson } from '../lib/mapping.ts'
 import { packageVersion } from '../lib/package.ts'
 import type { ErrorAnswer } from '../model/wire/index.ts'
 import { ApiError, ClientError, isTransient, TokenUnavailable } from './errors.ts'
@@ -159,12 +160,8 @@ export const createClient = ({ url, origin, token: source, tokenHint, connectHin
 }
 
 const parseObject = (text: string): object | null => {
-  try {
-    const value: unknown = JSON.parse(text)
-    return typeof value === 'object' ? value : null
-  } catch {
-    return null
-  }
+  const value = parseJson(text)
+  return typeof value === 'object' ? value : null
 }
 
 /** Gateways send similar JSON, but with a phrase such as "Not Found" in place of a code. */

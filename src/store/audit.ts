@@ -1,5 +1,6 @@
 /** The audit log: intents and outcomes of destructive calls, verifications and operator actions. Append-only, and kept forever (I7). */
 import type { Selectable } from 'kysely'
+import { parseMapping } from '../lib/mapping.ts'
 import { identityKey, type MemberId } from '../model/removal/identity.ts'
 import { insertEach, rowsIn } from './bulk.ts'
 import type { AuditTable } from './schema/index.ts'
@@ -117,11 +118,4 @@ export const listAudit = (session: Session, filter: AuditFilter): Promise<AuditR
     .execute()
 
 /** Parses a record's body. A tampered body that is no longer a JSON object is returned as `text`. */
-export const bodyOf = (record: Pick<AuditRecord, 'body'>): Record<string, unknown> => {
-  try {
-    const value: unknown = JSON.parse(record.body)
-    return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Record<string, unknown>) : { text: record.body }
-  } catch {
-    return { text: record.body }
-  }
-}
+export const bodyOf = (record: Pick<AuditRecord, 'body'>): Record<string, unknown> => parseMapping(record.body) ?? { text: record.body }

@@ -5,6 +5,7 @@
  * The list is a journal, so that a small sync sends little. An entry is NUL, rows as JSON, NUL, and the output of `stat` for new files.
  * An entry without rows completes the one before: it is written once the files are in place, and has their change times.
  */
+import { parseJson } from '../../lib/mapping.ts'
 import type { SyncEvent } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 
@@ -43,12 +44,8 @@ export const listEntry = (paths: Iterable<string>, sent: ReadonlyMap<string, Sen
 }
 
 const parseRows = (text: string): unknown[][] | null => {
-  try {
-    const rows: unknown = JSON.parse(text)
-    return Array.isArray(rows) && rows.every(Array.isArray) ? rows : null
-  } catch {
-    return null
-  }
+  const rows = parseJson(text)
+  return Array.isArray(rows) && rows.every(Array.isArray) ? rows : null
 }
 
 export interface BoxList {

@@ -2,6 +2,7 @@
  * Relays signals between replicas: which pipelines may have work, and which leases changed. Signals are batched for a few ms to limit the
  * database load. Polling covers any that are lost.
  */
+import { parseMapping } from '../../lib/mapping.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { News } from '../../store/store.ts'
 import type { Log } from '../context.ts'
@@ -22,13 +23,9 @@ const isPipeline = (value: unknown): value is PipelineName => (pipelineNames as 
 
 /** The sender may run another version, so unknown values are ignored. */
 const read = (text: string): SignalBatch | null => {
-  try {
-    const { from, wake, changed } = JSON.parse(text) as Record<string, unknown>
-    if (!isText(from)) return null
-    return { from, wake: Array.isArray(wake) ? wake.filter(isPipeline) : [], changed: Array.isArray(changed) ? changed.filter(isText) : [] }
-  } catch {
-    return null
-  }
+  const { from, wake, changed } = parseMapping(text) ?? {}
+  if (!isText(from)) return null
+  return { from, wake: Array.isArray(wake) ? wake.filter(isPipeline) : [], changed: Array.isArray(changed) ? changed.filter(isText) : [] }
 }
 
 export interface SignalRelay {

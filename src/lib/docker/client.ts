@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage, RequestOptions } from 'node:http'
 import type { Duplex } from 'node:stream'
+import { parseMapping } from '../mapping.ts'
 import { http } from '../node-http.ts'
 import { type EngineAddress, addressText } from './address.ts'
 import { connectEngine } from './connect.ts'
@@ -93,12 +94,8 @@ const textOf = async (answer: IncomingMessage): Promise<string> => {
 }
 
 const parseError = (text: string): { message: string; podmanCause?: string } => {
-  try {
-    const { message, cause } = JSON.parse(text) as { message?: unknown; cause?: unknown }
-    return { message: typeof message === 'string' ? message : text, ...(typeof cause === 'string' && { podmanCause: cause }) }
-  } catch {
-    return { message: text }
-  }
+  const { message, cause } = parseMapping(text) ?? {}
+  return { message: typeof message === 'string' ? message : text, ...(typeof cause === 'string' && { podmanCause: cause }) }
 }
 
 const queryText = (query: EngineCall['query']): string => {

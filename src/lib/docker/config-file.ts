@@ -1,9 +1,6 @@
 /** Registry credentials in Docker's `config.json` and in a credential helper's output. No result quotes its input in an error. */
+import { isMapping, parseMapping } from '../mapping.ts'
 import { registryName } from './registry.ts'
-
-type JsonMap = Record<string, unknown>
-
-const isMap = (value: unknown): value is JsonMap => typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /** In the Engine's field names. */
 export type RegistryCredential = Partial<Record<'username' | 'password' | 'identitytoken' | 'registrytoken', string>>
@@ -14,18 +11,9 @@ export type ConfiguredLogin =
   | { kind: 'helper'; server: string; helper: string }
   | { kind: 'invalid'; why: string }
 
-const parseMap = (text: string): JsonMap | null => {
-  try {
-    const value: unknown = JSON.parse(text)
-    return isMap(value) ? value : null
-  } catch {
-    return null
-  }
-}
-
 /** Keys may be URLs, such as `https://index.docker.io/v1/`. Host and port must match exactly. */
 const entryFor = (map: unknown, registry: string): [string, unknown] | undefined => {
-  const entries = Object.entries(isMap(map) ? map : {})
+  const entries = Object.entries(isMapping(map) ? map : {})
   const hostOf = (key: string): string => registryName(key.replace(/^https?:\/\//, '').split('/', 1)[0] ?? '')
   return entries.find(([key]) => key === registry) ?? entries.find(([key]) => hostOf(key) === registry)
 }
@@ -46,7 +34,7 @@ const decodeAuth = (auth: string): RegistryCredential | null => {
 }
 
 const inlineLogin = (server: string, entry: unknown): ConfiguredLogin => {
-  if (!isMap(entry)) return { kind: 'invalid', why: `the entry for ${server} is not an object` }
+  if (!isMapping(entry)) return { kind: 'invalid', why: `the entry for ${server} is not an object` }
   const credential: RegistryCredential = {}
   for (const key of ['username', 'password', 'identitytoken', 'registrytoken'] as const) {
     const value = entry[key]
@@ -64,7 +52,7 @@ export type StoreRegistries = 'listed' | 'any'
 
 /** Uses Docker's precedence: `credHelpers`, `credsStore`, then `auths`. */
 export const configuredLogin = (text: string, registry: string, registries: StoreRegistries = 'listed'): ConfiguredLogin => {
-  const config = parseMap(text)
+  const config = parseMapping(text)
   if (config === null) return { kind: 'invalid', why: 'it is not a JSON object' }
   const helper = entryFor(config['credHelpers'], registry)
   if (helper !== undefined && helper[1] !== '') return helperLogin(...helper)
@@ -79,7 +67,7 @@ export const configuredLogin = (text: string, registry: string, registries: Stor
 
 /** Null if the output is not a credential. */
 export const helperCredential = (output: string): RegistryCredential | null => {
-  const { Username: username, Secret: secret } = parseMap(output) ?? {}
+  const { Username: username, Secret: secret } = parseMapping(output) ?? {}
   if (typeof username !== 'string' || typeof secret !== 'string') return null
   return username === '<token>' ? { identitytoken: secret } : { username, password: secret }
 }

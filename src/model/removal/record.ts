@@ -1,4 +1,5 @@
 /** Reads the JSON columns of a removal's row. A corrupt column reads as empty, so that lists still show the row: check `whyUnreadable` before acting. */
+import { parseJson } from '../../lib/mapping.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { isSameMember, memberNames, memberText, type Identity, type Member, type MemberId } from './identity.ts'
 import type { Failing } from './retry.ts'
@@ -70,21 +71,13 @@ export interface Baseline {
 
 type Columns<K extends keyof RemovalRecord> = Pick<RemovalRecord, K>
 
-const parsed = (text: string): unknown => {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
-
 const isIdentity = (one: unknown): boolean =>
   typeof one === 'object' &&
   one !== null &&
   ['scope', 'location', 'kind', 'nativeId', 'immutableId'].every((key) => typeof (one as Record<string, unknown>)[key] === 'string')
 
 const listIn = <T>(text: string | null, isItem: (one: unknown) => boolean): T[] | null => {
-  const value = text === null ? [] : parsed(text)
+  const value = text === null ? [] : parseJson(text)
   return Array.isArray(value) && value.every(isItem) ? (value as T[]) : null
 }
 
@@ -94,7 +87,7 @@ export const membersIn = <M extends Identity = Member>(text: string | null): M[]
 export const progressIn = (text: string | null): string[] | null => listIn<string>(text, (one) => typeof one === 'string')
 /** Null if the column is empty or corrupt. */
 export const objectIn = <T extends object>(text: string | null): T | null => {
-  const value = text === null ? null : parsed(text)
+  const value = text === null ? null : parseJson(text)
   return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as T) : null
 }
 

@@ -1,5 +1,6 @@
 /** Parses the setting that lists the Swarms: comma-separated `name=address` pairs, or a mapping of names to addresses. */
 import { AddressError, parseAddress, type EngineAddress, type TlsFiles } from '../../lib/docker/address.ts'
+import { parseJson } from '../../lib/mapping.ts'
 import { swarmName } from './names.ts'
 
 export interface NamedSwarm {
@@ -62,12 +63,8 @@ const ofMapping = (what: What, name: string, value: unknown): Given => {
 }
 
 const mapped = (what: What, text: string): Given[] => {
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(text)
-  } catch {
-    return wrong('looks like JSON but is not valid JSON')
-  }
+  const parsed = parseJson(text)
+  if (parsed === undefined) return wrong('looks like JSON but is not valid JSON')
   return Object.entries(parsed as Record<string, unknown>).map(([name, value]) => ofMapping(what, name, value))
 }
 

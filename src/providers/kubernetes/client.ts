@@ -1,6 +1,7 @@
 /** Requests to one namespace. Only reads are retried. */
 import type { IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
+import { parseJson } from '../../lib/mapping.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { CloudError, isFailure } from '../cloud/errors.ts'
 import { connectionProblem } from '../cloud/outbound.ts'
@@ -52,12 +53,8 @@ interface Answer {
 }
 
 const parse = (body: string): object | null => {
-  try {
-    const value: unknown = JSON.parse(body)
-    return typeof value === 'object' ? value : null
-  } catch {
-    return null
-  }
+  const value = parseJson(body)
+  return typeof value === 'object' ? value : null
 }
 
 const exchange = async (credentials: Credentials, call: Call, signal: AbortSignal): Promise<Answer> => {

@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { parseMapping } from '../../lib/mapping.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 
 /** The `exec` section of a kubeconfig's user. */
@@ -41,12 +42,8 @@ const clusterInfo = ({ server, caData, caFile, skipTLSVerify, tlsServerName, pro
 
 /** Errors never quote the output, which may hold a token. */
 const parse = (output: string): Issued | undefined => {
-  try {
-    const { status } = JSON.parse(output) as { status?: Issued }
-    return status?.token || status?.clientKeyData ? status : undefined
-  } catch {
-    return undefined
-  }
+  const status = parseMapping(output)?.['status'] as Issued | undefined
+  return status?.token || status?.clientKeyData ? status : undefined
 }
 
 interface Run {

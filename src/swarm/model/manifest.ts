@@ -2,6 +2,7 @@
  * A release's declaration as one canonical text. It stays in the Swarm's records as long as the history does, so keyed digests replace the
  * contents of secrets and configs, and any value that looks like a secret.
  */
+import { parseJson } from '../../lib/mapping.ts'
 import { holdsSecret } from '../../lib/redact.ts'
 import { maskCommand, isSensitiveName } from './diff/changes.ts'
 import { withoutDigests, type Digest } from './digest.ts'
@@ -109,12 +110,7 @@ const named = (value: Json | undefined): JsonMap[] => (Array.isArray(value) ? va
 const textOf = (value: Json | undefined): string => (typeof value === 'string' ? value : '')
 
 const parse = (text: string): JsonMap | null => {
-  let value: Json
-  try {
-    value = JSON.parse(text) as Json
-  } catch {
-    return null
-  }
+  const value = parseJson(text) as Json | undefined
   return isMap(value) && value['format'] === format ? value : null
 }
 

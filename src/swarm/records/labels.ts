@@ -1,4 +1,5 @@
 /** The mutable part of a record is in its labels. They are signed too, and bound to that one record. */
+import { parseJson } from '../../lib/mapping.ts'
 import type { BoundClaim } from '../model/claims.ts'
 import { recordLabels as label, type RecordType } from '../../model/swarm/record-names.ts'
 import { namespaceLabel } from '../model/objects/stamp.ts'
@@ -52,13 +53,8 @@ export const checkRecordLabel = (labels: Labels, type: RecordType): void => {
   if (labels[label.record] !== type) throw bad(`its label ${label.record} is not ${type}`)
 }
 
-const json = (text: string | undefined): unknown => {
-  try {
-    return JSON.parse(text ?? '') as unknown
-  } catch {
-    return null
-  }
-}
+const json = (text = ''): unknown => parseJson(text) ?? null
+
 const bounded = (text: string): string => {
   if (Buffer.byteLength(text) <= mostLabelBytes) return text
   throw new RecordTooLargeError(

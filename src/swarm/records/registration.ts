@@ -2,6 +2,7 @@
  * A controller's registration is the config `leasehold.ctl.<id>`. Its data names who registered first, and its labels who now owns the id
  * and its lease.
  */
+import { parseJson } from '../../lib/mapping.ts'
 import type { Reclaim, Registration } from '../model/controller.ts'
 import { recordLabels as label, recordName } from '../../model/swarm/record-names.ts'
 import { type AppSetSource, type ControllerBody, countIn, fieldsOf, reclaimText } from '../model/records.ts'
@@ -33,12 +34,7 @@ export const registrationLabels = (state: LeaseState): Labels => ({
 const readReclaims = (text: string | undefined, body: ControllerBody): Reclaim[] => {
   if (text === undefined) return []
   const bad = new PoisonError('bad-labels', 'its reclaim history is unreadable')
-  let list: unknown
-  try {
-    list = JSON.parse(text)
-  } catch {
-    throw bad
-  }
+  const list = parseJson(text)
   if (!Array.isArray(list)) throw bad
   return list.map((one: unknown) => {
     const { epoch, instanceUid, publicKey, signature } = fieldsOf(one)

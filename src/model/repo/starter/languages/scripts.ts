@@ -1,4 +1,5 @@
 /** Reads the test scripts of `package.json`, `composer.json` and a Makefile. */
+import { parseMapping } from '../../../../lib/mapping.ts'
 import { kindOf } from '../commands.ts'
 import { type Mapping, mappingOf, textOf } from '../expressions.ts'
 import { type Note, remark } from '../notes.ts'
@@ -7,13 +8,7 @@ import { type Files, pathIn, type Suite } from './language.ts'
 type Scripts = ReadonlyMap<string, string>
 
 /** Invalid JSON has no keys. The package manager reports the error during the install. */
-export const manifestOf = (text: string | null): Mapping => {
-  try {
-    return mappingOf(JSON.parse(text ?? '{}'))
-  } catch {
-    return {}
-  }
-}
+export const manifestOf = (text: string | null): Mapping => parseMapping(text ?? '') ?? {}
 
 export const manifestScripts = (manifest: string | null): Scripts =>
   new Map(Object.entries(mappingOf(manifestOf(manifest)['scripts'])).map(([name, lines]) => [name, [lines].flat().map(textOf).join('\n')]))
