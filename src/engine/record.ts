@@ -4,6 +4,7 @@ import { eventCodes, eventText, type EventCode, type EventPayload, type FindingC
 import { resourceKey } from '../model/removal/identity.ts'
 import { systemActor } from '../model/removal/evidence.ts'
 import type { FindingEvidence } from '../model/findings/evidence.ts'
+import type { EventTarget } from '../model/wire/index.ts'
 import { appendEvents } from '../store/events.ts'
 import type { NewEvent } from '../store/event-rows.ts'
 import { markReported, resolveFindings, sight, type SweepColumns, type FindingOwner } from '../store/findings.ts'
@@ -12,11 +13,7 @@ import type { InstanceRow } from '../store/instances.ts'
 import type { LeaseRow } from '../store/leases.ts'
 import type { Tx } from '../store/store.ts'
 
-export interface Target {
-  type: string
-  id: string
-  name: string
-}
+export type Target = EventTarget
 
 export { systemActor }
 

@@ -4,6 +4,7 @@
  */
 import { counted } from '../lib/counted.ts'
 import { leftByForkText } from './installation/stop.ts'
+import type { CapView } from './wire/index.ts'
 
 export type Level = 'info' | 'warning' | 'error'
 
@@ -30,13 +31,7 @@ interface Ran {
   job: string | null
 }
 const ranText = (p: Ran): string => (p.job === null ? `Command ${p.program}` : `Job ${p.job} (${p.program})`)
-interface CapUsage {
-  project: string
-  spent: number
-  amount: number
-  currency: string
-}
-const capUsage = (p: CapUsage): string =>
+const capUsage = (p: CapView): string =>
   `Project ${p.project} has spent ${(Math.round(p.spent * 100) / 100).toFixed(2)} of its monthly cap of ${p.amount} ${p.currency}`
 
 export const eventCodes = {
@@ -244,8 +239,8 @@ export const eventCodes = {
     'info',
     (p) => `Limits set: maxTtl ${p.maxTtlSeconds === null ? 'none' : `${p.maxTtlSeconds} s`}, allowRetain ${p.allowRetain ? 'on' : 'off'}`,
   ),
-  'project.cap-warning': entry<CapUsage>('warning', (p) => `${capUsage(p)}; at the cap, new leases are refused`),
-  'project.cap-reached': entry<CapUsage>('error', (p) => `${capUsage(p)}; new leases are refused, and existing ones keep running`),
+  'project.cap-warning': entry<CapView>('warning', (p) => `${capUsage(p)}; at the cap, new leases are refused`),
+  'project.cap-reached': entry<CapView>('error', (p) => `${capUsage(p)}; new leases are refused, and existing ones keep running`),
   'notification.set-aside': entry<{ target: string; events: number; firstSeq: number; error: string }>(
     'warning',
     (p) => `Set aside ${counted(p.events, 'event')} from number ${p.firstSeq}, which target ${p.target} refused: ${p.error}`,

@@ -11,8 +11,9 @@ import { gitIn } from './git.ts'
 import type { LocalFile } from './local-file.ts'
 
 /** The work tree that is being read. */
-interface Tree {
+export interface Tree {
   root: string
+  /** With which the tree is read. */
   environment: Environment
   excludes: readonly string[]
   files: Map<string, LocalFile>

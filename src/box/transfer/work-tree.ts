@@ -6,20 +6,15 @@ import { isChildOf, parentOf } from '../../model/repo/sync.ts'
 import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
 import { type Git, gitIn, withoutRepository } from './git.ts'
-import { type LocalFile, localFile } from './local-file.ts'
+import { localFile } from './local-file.ts'
 import { mayBeSecret } from './secrets.ts'
-import { readTracked, type TreeCache } from './tree-cache.ts'
+import { readTracked, type TreeCache, type Tree } from './tree-cache.ts'
 
-export interface WorkTree {
+export interface WorkTree extends Tree {
   /** What its `.git` leaves out. */
   warnings?: string[]
-  root: string
   /** The caller's folder below the root; empty at the root. */
   prefix: string
-  files: Map<string, LocalFile>
-  /** With which the tree was read. */
-  environment: Environment
-  excludes: readonly string[]
   /** Tracked paths that are not checked out. */
   absent: { sparse: string[]; submodules: string[] }
   /** Those of the files that are untracked and may be secrets by their name. */

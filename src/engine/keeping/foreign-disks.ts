@@ -3,7 +3,7 @@ import { scratchLabelOf } from '../../model/keeping/scratch.ts'
 import type { CallContext, Config, Dependent, FoundResource, Provider } from '../../providers/contract.ts'
 import { companionsOf, type AttemptRow } from '../../store/attempts.ts'
 
-interface Subject {
+export interface Subject {
   attempt: AttemptRow
   provider: Provider
   config: Config

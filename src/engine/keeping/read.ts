@@ -5,27 +5,23 @@ import type { KeepingFacts } from '../../model/keeping/rule.ts'
 import { scratchLabelOf } from '../../model/keeping/scratch.ts'
 import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { isSameMember, resourceKey, uniqueMembers } from '../../model/removal/identity.ts'
-import type { CallContext, Config, FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { companionsOf, identityOf, keepingRecordOf, recordedMembers, type AttemptRow } from '../../store/attempts.ts'
+import type { CallContext, FoundResource, ResourceIdentity } from '../../providers/contract.ts'
+import { companionsOf, identityOf, keepingRecordOf, recordedMembers } from '../../store/attempts.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { leaseById } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { callProvider, noOutcome, inspectRequestOf } from '../backends/call.ts'
-import { withForeignDisks } from './foreign-disks.ts'
+import { withForeignDisks, type Subject } from './foreign-disks.ts'
 import { labelsOfOlderAttempts, requestedFrom } from './requested.ts'
 
-export interface KeepingSubject {
-  attempt: AttemptRow
-  provider: Provider
-  config: Config
+export interface KeepingSubject extends Subject {
   standing: KeepingFacts['standing']
   /** Members that a sweep or removal knows, besides those that the attempt recorded. */
   known?: readonly ResourceIdentity[]
   /** Also ask for a protection that reads do not show. A delete call needs no such read, because the provider refuses it. */
   readsProtection?: true
-  isDiscarding?: true
 }
 
 export interface Keeping extends KeepingFacts {

@@ -3,16 +3,13 @@ import type { ScopeId } from '../../model/ids.ts'
 import { remainingWait, unitKey, type ApprovalWait } from '../../model/sweep/approval-wait.ts'
 import { allowedPerPlan, allowedPerSweep, type LimitPolicy } from '../../model/sweep/limits.ts'
 import { noProject } from '../../model/sweep/plans.ts'
+import type { CellsOf } from '../../store/cells.ts'
 import type { PlanRow } from '../../store/plans.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { entriesOf } from './approved.ts'
 import { openFindingsOf } from './findings.ts'
 
-export interface PlanPlace {
-  project: string
-  backend: string
-  scope: string
-}
+export type PlanPlace = CellsOf
 
 export const planPlace = ({ project, name }: { project: string; name: string }, scope: string): PlanPlace => ({
   project,

@@ -1,17 +1,13 @@
 /** Pure decisions on a lease's state changes. Request handlers and pipelines carry them out. */
 import { formatDuration } from '../../lib/duration.ts'
-import { capSeconds, expiresAt, hardEnd, isExpired, rollingCapSeconds } from './clocks.ts'
+import { capSeconds, expiresAt, hardEnd, isExpired, rollingCapSeconds, type Clocks } from './clocks.ts'
 import type { ErrorCode } from '../errors.ts'
 import type { LeaseState } from '../wire/index.ts'
 
 /** Times are in ms. */
-export interface LeaseFacts {
+export interface LeaseFacts extends Clocks {
   state: LeaseState
-  createdAt: number
-  lastTouchedAt: number
   expiresAt: number
-  ttlSeconds: number
-  idleSeconds: number
   keep: boolean
   releaseDeletes: boolean | null
   retainUntil: number | null

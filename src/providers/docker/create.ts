@@ -15,7 +15,7 @@ import { setupVariable, startSetup } from '../../model/provision/setup.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Api, Container, Image, Labels } from './api.ts'
 import type { DockerConfig } from './config.ts'
-import { containerBody, imageVolumes, partLabels, readyLabelsOf } from './container.ts'
+import { containerBody, imageVolumes, partLabels, readyLabelsOf, type ContainerPlan } from './container.ts'
 import { furnish, startUntilReport } from './furnish.ts'
 import { guardVolumeOf, isEngineId, nativeIdOf, partName } from './identity.ts'
 import { findImage } from './image.ts'
@@ -48,13 +48,8 @@ interface Made {
   warning?: string
 }
 
-interface Making {
+interface Making extends Pick<ContainerPlan, 'request' | 'config' | 'image' | 'user' | 'proxies'> {
   api: Api
-  request: CreateRequest
-  config: DockerConfig
-  image: Image
-  user: string
-  proxies: ProxyVariables
   services: WantedService[]
   made: Made
   signal: AbortSignal

@@ -9,10 +9,7 @@ import { type PartName, agree, firstVolumeOf, guardVolumeOf, identityOf, isEngin
 import { dataVolumesIn, planIn, serviceContainerName } from './services/plan.ts'
 import { type BoxState, engineLocation, isBoxState, note, states, tag, isUnstarted } from './words.ts'
 
-export interface Box {
-  nativeId: string
-  ref: string
-  token: string
+export interface Box extends PartName {
   /** The id of the network that identifies the box, even if that network is gone. */
   network: string
   /** The existing networks with its name. There are several only if a create was interrupted in a race. */
@@ -111,16 +108,9 @@ const originFacts = (box: Box): Record<string, string> => {
 const idText = (id: string): string => id.slice(0, 12)
 export const nameOf = (container: ListedContainer): string => container.Names?.[0]?.replace(/^\//, '') ?? idText(container.Id)
 
-interface Parts {
+interface Parts extends Omit<Box, keyof PartName | 'network' | 'container'> {
   name: PartName
-  volumeName: string
-  networks: Network[]
-  volume: Volume | null
-  guardVolume: Volume | null
   containers: ListedContainer[]
-  readers: ListedContainer[]
-  services: ListedContainer[]
-  dataVolumes: Volume[]
 }
 
 /**

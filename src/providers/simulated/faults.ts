@@ -61,16 +61,8 @@ export const faultProblem = (fault: FaultSpec): string | null => {
   return null
 }
 
-interface FaultRow {
-  id: number
-  operation: Operation
-  effect: Effect
-  remaining: number | null
+interface FaultRow extends Omit<Fault, 'lengthMs'> {
   length_ms: number | null
-  page: number | null
-  location: string | null
-  kind: Kind | null
-  struck: number
 }
 
 const faultOf = ({ length_ms: lengthMs, ...row }: FaultRow): Fault => ({ ...row, lengthMs })

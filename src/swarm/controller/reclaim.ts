@@ -7,18 +7,11 @@ import { reclaimText } from '../model/records.ts'
 import { recordName } from '../../model/swarm/record-names.ts'
 import type { Swarm } from '../docker/index.ts'
 import { addControllerKey } from '../../store/swarm/controllers.ts'
-import type { Store } from '../../store/store.ts'
 import { registrationLabels } from '../records/registration.ts'
-import { type Identity, mayChangeControllers } from './identity.ts'
-import { lookUp, stateOf } from './session.ts'
+import { mayChangeControllers } from './identity.ts'
+import { lookUp, stateOf, type ControllerOptions } from './session.ts'
 
-export interface ReclaimContext {
-  store: Store
-  swarm: Swarm
-  clusterId: string
-  identity: Identity
-  signal: AbortSignal
-}
+export type ReclaimContext = Pick<ControllerOptions, 'store' | 'swarm' | 'clusterId' | 'identity' | 'signal'>
 
 /**
  * Starts a new epoch, and from then on trusts the records that the lost key signed. The caller must name the current instance exactly, so

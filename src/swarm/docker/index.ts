@@ -4,6 +4,7 @@
  */
 import { redact } from '../../lib/redact.ts'
 import type { CallContext } from '../../providers/contract.ts'
+import type { LiveTask } from '../model/diff/observed.ts'
 import { type EngineCalls, type RegistryContext, failureOf } from './calls.ts'
 import { type ChangingObjects, type Labels, type Objects, type SwarmObject, objectsOf, segment } from './objects.ts'
 import type { InfoOutcome, InspectOutcome, ListOutcome } from './outcomes.ts'
@@ -38,22 +39,7 @@ export interface SwarmNode extends SwarmObject<NodeSpec> {
   attributes: ReadonlyMap<string, string>
 }
 /** A task is a container that a node runs, or is about to run, for a service. */
-export interface SwarmTask {
-  id: string
-  serviceId: string
-  nodeId: string
-  /** Missing: it has no container yet. */
-  containerId?: string
-  /** Of a replicated service: which of its replicas; 0: it has none. */
-  slot: number
-  state: string
-  desiredState: string
-  /** What its node says of it: the error, or else how far it is. */
-  message: string
-  /** Of a job: which run of it. */
-  jobIteration: number | null
-  /** In ms of the manager's clock; 0 if unknown. */
-  createdMs: number
+export interface SwarmTask extends Omit<LiveTask, 'spec'> {
   labels: Labels
   /** The task template of its service, as that was when the task was made. */
   spec: Record<string, unknown>

@@ -54,13 +54,8 @@ export interface LoopOptions {
   pruning?: Pruning
 }
 
-export interface LoopContext extends Pick<LoopOptions, 'logins'> {
-  store: Store
-  log: Log
-  replicaId: string
-  controllerId: string
+export interface LoopContext extends Pick<LoopOptions, 'store' | 'log' | 'replicaId' | 'controllerId' | 'time' | 'logins'> {
   identity: Identity
-  time: LoopTime
   /** Aborts when the process stops. */
   signal: AbortSignal
 }

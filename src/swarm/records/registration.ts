@@ -5,7 +5,7 @@
 import { parseJson } from '../../lib/mapping.ts'
 import type { Reclaim, Registration } from '../model/controller.ts'
 import { recordLabels as label, recordName } from '../../model/swarm/record-names.ts'
-import { type AppSetSource, type ControllerBody, countIn, fieldsOf, reclaimText } from '../model/records.ts'
+import { type ControllerBody, countIn, fieldsOf, reclaimText } from '../model/records.ts'
 import type { FileSpec, Labels, SwarmObject } from '../docker/index.ts'
 import { open, verifyOpened } from './envelope.ts'
 import { isSigned, keyIdOf, keysBy } from './keys.ts'
@@ -13,13 +13,7 @@ import { checkRecordLabel } from './labels.ts'
 import { PoisonError } from './poison.ts'
 
 /** The mutable part of a registration. */
-export interface LeaseState {
-  epoch: number
-  holder: string | null
-  beat: number
-  appSet: AppSetSource
-  reclaims: readonly Reclaim[]
-}
+export type LeaseState = Pick<Registration, 'epoch' | 'holder' | 'beat' | 'appSet' | 'reclaims'>
 
 export const registrationLabels = (state: LeaseState): Labels => ({
   [label.record]: 'controller',

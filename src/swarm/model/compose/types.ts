@@ -102,36 +102,29 @@ export interface ServiceDef {
   deploy?: DeployDef
 }
 
-export interface NetworkDef {
+/** What every top-level network, volume, config and secret has. */
+interface ObjectDef {
   /** The explicit name, used without the release prefix. */
   name?: string
   external: boolean
   driver?: string
   driver_opts?: Record<string, string>
+  labels?: Record<string, string>
+}
+
+export interface NetworkDef extends ObjectDef {
   ipam?: { driver?: string; subnets: string[] }
   internal?: boolean
   attachable?: boolean
-  labels?: Record<string, string>
 }
 
-export interface VolumeDef {
-  name?: string
-  external: boolean
-  driver?: string
-  driver_opts?: Record<string, string>
-  labels?: Record<string, string>
-}
+export type VolumeDef = ObjectDef
 
 /** A top-level config or secret. */
-export interface FileObjectDef {
-  name?: string
-  external: boolean
+export interface FileObjectDef extends ObjectDef {
   /** As written, relative to the folder of the first Compose file. */
   file?: string
-  driver?: string
-  driver_opts?: Record<string, string>
   template_driver?: string
-  labels?: Record<string, string>
 }
 
 export interface Compose {
