@@ -25,7 +25,6 @@ export const attemptFacts = (row: AttemptRow): AttemptFacts => ({
   outcome: row.outcome,
   calledAt: row.called_at,
   deadlineAt: row.deadline_at,
-  hasIdentity: row.immutable_id !== null,
   absentSince: row.absent_since,
   absentCount: row.absent_count,
 })

@@ -19,7 +19,6 @@ const attempt = (over: Partial<AttemptFacts> = {}): AttemptFacts => ({
   outcome: 'open',
   calledAt: null,
   deadlineAt: t0 + 60_000,
-  hasIdentity: false,
   absentSince: null,
   absentCount: 0,
   ...over,
@@ -31,7 +30,7 @@ const ended: Wanted = { kind: 'ended', cause: 'released', keepsBox: false }
 describe('the next step for an instance that is being created', () => {
   const open = attempt()
   const called = attempt({ calledAt: t0 })
-  const bound = attempt({ outcome: 'bound', calledAt: t0, hasIdentity: true })
+  const bound = attempt({ outcome: 'bound', calledAt: t0 })
   const absent = attempt({ outcome: 'absent', calledAt: t0 })
   const abandoned = attempt({ outcome: 'abandoned', calledAt: t0 })
   it.each([

@@ -4,8 +4,6 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Session } from '../../leasing/session.ts'
 
-export type { ClaimKeeper }
-
 export const keepClaims = (cli: Cli, { settings, client }: Session): ClaimKeeper =>
   openClaimKeeper({ client, data: settings.data, folder: cli.io.folder, reporter: cli, now: cli.io.now })
 

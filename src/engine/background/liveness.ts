@@ -33,8 +33,6 @@ export interface Liveness extends Pick<Periodic, 'runDue'> {
   paused(now?: number): string | null
   /** See `ClockWatch`. */
   pausedAt(now: number): number | null
-  /** The wall clock minus the database's clock, in ms. */
-  skewMs(): number
 }
 
 const jumpText = (aheadMs: number): string => `the database's clock jumped ${Math.round(aheadMs / 60_000)} minutes ahead`
@@ -58,6 +56,7 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
   let isJumpRecorded = false
   /** Set as soon as any reader sees a jump, and cleared once the times that were written during it are corrected. */
   let pause: { at: number; aheadMs: number } | null = null
+  /** The wall clock minus the database's clock, in ms. */
   let skew = 0
   const outages = (): number => store.outages?.() ?? 0
   let handledOutages = outages()
@@ -168,6 +167,5 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
       noticeJump(now)
       return pause?.at ?? null
     },
-    skewMs: () => skew,
   }
 }

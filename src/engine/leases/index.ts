@@ -3,7 +3,6 @@ export { createLease, putLease, type Created, type CreateInput } from './create.
 export { extendLease } from './extend.ts'
 export { addLabels } from './labels.ts'
 export { createHeartbeat } from './heartbeat.ts'
-export type { HeartbeatInput } from './heartbeat-batch.ts'
 export { accessTo, getLease, listLeaseFields, listLeases, resolveForStop, settledLease, type ListInput } from './find.ts'
 export { cancelCreate, releaseLease, type CanceledCreate, type ReleaseInput } from './release.ts'
 export { resolveLease } from './name.ts'

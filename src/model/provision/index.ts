@@ -12,7 +12,6 @@ export interface AttemptFacts {
   /** ms; null while the provider has not been called. */
   calledAt: number | null
   deadlineAt: number
-  hasIdentity: boolean
   absentSince: number | null
   absentCount: number
 }

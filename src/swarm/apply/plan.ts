@@ -10,8 +10,6 @@ import type { Observation } from './observe.ts'
 import { declaredBy, isRecorded, situationOf, type PlanInput, type Situation } from './situation.ts'
 import { whyRefused } from './why-refused.ts'
 
-export type { PlanInput }
-
 /** Compares the declaration in git with the newest revision on the Swarm. `unknown`: the records could not be read. */
 export type Sync = 'synced' | 'out-of-sync' | 'unknown'
 

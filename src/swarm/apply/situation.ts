@@ -47,8 +47,6 @@ export interface Situation {
   newest: RevisionRecord | null
   /** The newest revision's manifest; null if there is none or it has another format. */
   recorded: Manifest | null
-  /** Whether the newest revision's digests were made with this controller's key. */
-  sameKey: boolean
   observed: Observed
   /** All objects of the Swarm, of which `observed` are those that concern the release. */
   swarm: Observed
@@ -164,7 +162,6 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
     current: records === null ? null : currentOf(records.revisions),
     newest,
     recorded,
-    sameKey,
     observed,
     swarm: observation.objects,
     apiVersion: observation.apiVersion,

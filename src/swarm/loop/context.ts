@@ -6,7 +6,6 @@ import type { Store } from '../../store/store.ts'
 import type { Logins } from '../../lib/docker/logins.ts'
 import type { Identity } from '../controller/identity.ts'
 import type { openRepository } from '../git/repository.ts'
-import type { GitLimits } from '../git/run.ts'
 import type { LimitPolicy } from '../../model/sweep/limits.ts'
 
 export interface LoopTime {
@@ -45,7 +44,6 @@ export interface LoopOptions {
   time: LoopTime
   /** For chart downloads. Without it, no proxy is used. */
   httpsAgent?: Agent
-  gitLimits?: GitLimits
   /** Replaces git, for tests that poll many times. */
   openRepository?: typeof openRepository
   /** Registry credentials for an application's `registryAuth`. If absent, no registry is consulted. */

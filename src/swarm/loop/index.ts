@@ -73,7 +73,6 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     }),
     openRepository: options.openRepository,
     monotonic: () => time.monotonic(),
-    ...(options.gitLimits && { limits: options.gitLimits }),
   })
   const keeper = createAppSetKeeper(appSet, sources, controllerId)
   const swarms = createSwarms(context, {

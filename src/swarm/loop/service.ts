@@ -10,10 +10,6 @@ import type * as api from '../../model/wire/swarm.ts'
 import type { PruneItemView } from '../sweep/view-types.ts'
 import type { Internal } from '../wire.ts'
 
-export type { LeftReason, Note, NoteCode, RequestOutcome } from '../model/application.ts'
-export type { Health } from '../../model/swarm/stored.ts'
-export type { Drift, Sync } from '../../model/swarm/stored.ts'
-
 export type AppSetView = Internal<api.AppSetView>
 export type SwarmView = Internal<api.SwarmView>
 export type LeftoversView = Internal<api.LeftoversView>

@@ -10,7 +10,7 @@ import type { Charts } from '../chart/index.ts'
 import type { ChartRepositories } from '../chart/repositories.ts'
 import { credentialFor, type CredentialLine } from '../git/credentials.ts'
 import { defaultLimits, openRepository, type FetchResult, type Repository } from '../git/repository.ts'
-import type { GitCall, GitLimits } from '../git/run.ts'
+import type { GitCall } from '../git/run.ts'
 import { sopsDecrypter, type Decrypt } from '../sops.ts'
 import { createSlots, type Slots } from '../../lib/slots.ts'
 
@@ -27,7 +27,6 @@ export interface SourcesOptions {
   ageKeyFile?: string | undefined
   environment: GitCall['environment']
   monotonic(): number
-  limits?: GitLimits
   chartRepositories: ChartRepositories
   openRepository?: typeof openRepository | undefined
 }
@@ -67,7 +66,7 @@ export const createSources = (options: SourcesOptions): Sources => {
       knownHostsFile,
       environment,
       credential: credentialFor(url, credentials),
-      limits: options.limits ?? defaultLimits,
+      limits: defaultLimits,
     })
     repositories.set(url, made)
     return made
