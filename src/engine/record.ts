@@ -7,7 +7,7 @@ import type { FindingEvidence } from '../model/findings/evidence.ts'
 import type { EventTarget } from '../model/wire/index.ts'
 import { appendEvents } from '../store/events.ts'
 import type { NewEvent } from '../store/event-rows.ts'
-import { markReported, resolveFindings, sight, type SweepColumns, type FindingOwner } from '../store/findings.ts'
+import { markReported, resolveFindings, sight, type SweepColumns, type FindingOwner, type FindingRow } from '../store/findings.ts'
 import type { FleetRow } from '../store/fleets.ts'
 import type { InstanceRow } from '../store/instances.ts'
 import type { LeaseRow } from '../store/leases.ts'
@@ -16,6 +16,15 @@ import type { Tx } from '../store/store.ts'
 export type Target = EventTarget
 
 export { systemActor }
+
+/** What a finding is about. */
+export const subjectOf = (row: FindingRow): Target => ({ type: row.target_type, id: row.target_id, name: row.target_name })
+
+/** The project and targets of an event about a finding. */
+export const aboutFinding = (row: FindingRow): { project: string | null; targets: Target[] } => ({
+  project: row.project,
+  targets: [{ type: 'finding', id: row.id, name: row.code }, subjectOf(row)],
+})
 
 export const leaseTarget = (lease: Pick<LeaseRow, 'id' | 'slug'>): Target => ({ type: 'lease', id: lease.id, name: lease.slug })
 export const instanceTarget = (instance: Pick<InstanceRow, 'id' | 'name'>): Target => ({
@@ -103,20 +112,7 @@ export const resolveAbout = async (
   const resolved = await resolveFindings(tx, code, targetType, targetIds, owner)
   await appendEvents(
     tx,
-    resolved.map((row) =>
-      event(
-        tx,
-        'finding.resolved',
-        { code: row.code },
-        {
-          project: row.project,
-          targets: [
-            { type: 'finding', id: row.id, name: row.code },
-            { type: row.target_type, id: row.target_id, name: row.target_name },
-          ],
-        },
-      ),
-    ),
+    resolved.map((row) => event(tx, 'finding.resolved', { code: row.code }, aboutFinding(row))),
   )
 }
 

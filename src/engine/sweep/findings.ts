@@ -16,7 +16,7 @@ import { type FindingRow, markReported, unswept } from '../../store/findings.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Session, Tx } from '../../store/store.ts'
-import { event, reportFinding, resolveAbout, type Target } from '../record.ts'
+import { event, reportFinding, resolveAbout, aboutFinding, subjectOf, type Target } from '../record.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
 import { memberSnapshot, uncoveredMembers, type Recheck, type Rechecks } from '../reports/member-snapshot.ts'
@@ -212,18 +212,7 @@ export const remindOpen = async (tx: Tx, work: SweepWork): Promise<void> => {
   await appendEvents(
     tx,
     due.map((row) =>
-      event(
-        tx,
-        'finding.standing',
-        { code: row.code, message: withCost(row), timesSeen: row.times_seen },
-        {
-          project: row.project,
-          targets: [
-            { type: 'finding', id: row.id, name: row.code },
-            { type: row.target_type, id: row.target_id, name: row.target_name },
-          ],
-        },
-      ),
+      event(tx, 'finding.standing', { code: row.code, message: withCost(row), timesSeen: row.times_seen }, aboutFinding(row)),
     ),
   )
 }
@@ -271,34 +260,13 @@ const withWhy = (row: FindingRow, { why, hidden }: Recheck, now: number): GroupE
   return { ...before, ...verdict, unlisted: why, isRetagged: !hidden }
 }
 
-/** Keeps the finding of an unlisted resource open, with the reason. Its quarantine restarts with the next listing that shows it. */
-const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: Recheck): Promise<void> =>
+/** Reports the finding again as the row has it, and adds the recheck's reason to its evidence. */
+const reportAgain = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: Recheck): Promise<void> =>
   reportFinding(tx, {
     code: row.code as GroupCode,
     project: row.project,
     scope: row.scope,
-    target: { type: row.target_type, id: row.target_id, name: row.target_name },
-    message: recheck.why,
-    evidence: withWhy(row, recheck, tx.now),
-    fingerprint: sha256(recheck.why),
-    sweep: {
-      backend: sweep.work.backend.name,
-      ref: row.ref,
-      attempt_id: row.attempt_id,
-      standing_since: null,
-      complete_sightings: 0,
-      last_complete_at: null,
-      sweep_id: sweep.sweepId,
-    },
-  })
-
-/** A listing that hides a member classifies only part of the group, so the finding and its quarantine stay unchanged. */
-const recordHidden = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: Recheck): Promise<void> =>
-  reportFinding(tx, {
-    code: row.code as GroupCode,
-    project: row.project,
-    scope: row.scope,
-    target: { type: row.target_type, id: row.target_id, name: row.target_name },
+    target: subjectOf(row),
     message: row.message,
     evidence: withWhy(row, recheck, tx.now),
     fingerprint: row.fingerprint,
@@ -312,6 +280,15 @@ const recordHidden = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: Rec
       sweep_id: sweep.sweepId,
     },
   })
+
+/** Keeps the finding of an unlisted resource open, with the reason. Its quarantine restarts with the next listing that shows it. */
+const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: Recheck): Promise<void> => {
+  const restarted = { standing_since: null, complete_sightings: 0, last_complete_at: null }
+  return reportAgain(tx, sweep, { ...row, ...restarted, message: recheck.why, fingerprint: sha256(recheck.why) }, recheck)
+}
+
+/** A listing that hides a member classifies only part of the group, so the finding and its quarantine stay unchanged. */
+const recordHidden = reportAgain
 
 /** Writes one sweep's findings. The caller has checked the fence. An incomplete inventory resolves nothing (I5). */
 export const recordFindings = async (

@@ -5,7 +5,7 @@ import { rowsIn } from '../../../store/bulk.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { requireApprover, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { event } from '../../record.ts'
+import { event, aboutFinding } from '../../record.ts'
 import { findingView } from './findings.ts'
 import { auditOperator } from '../../operator-audit.ts'
 
@@ -37,11 +37,7 @@ export const reviewFinding = async (
       action === 'dismiss' ? { dismissed_at: tx.now } : { state: 'resolved' as const, resolved_at: tx.now, dismissed_at: null }
     const values = { ...outcome, reviewed_by: actor.name, review_reason: reason }
     await tx.db.updateTable('findings').set(values).where('id', '=', id).execute()
-    const targets = [
-      { type: 'finding', id, name: row.code },
-      { type: row.target_type, id: row.target_id, name: row.target_name },
-    ]
-    const about = { project: row.project, actor: actor.name, targets }
+    const about = { ...aboutFinding(row), actor: actor.name }
     await appendEvents(tx, [event(tx, action === 'dismiss' ? 'finding.dismissed' : 'finding.resolved', { code: row.code, reason }, about)])
     await auditOperator(
       tx,
