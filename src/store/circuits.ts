@@ -9,24 +9,19 @@ import type { Session, Tx } from './store.ts'
 
 export type CircuitRow = Selectable<CircuitsTable>
 
-export const circuitOf = (session: Session, provider: string, scope: string): Promise<CircuitRow | undefined> =>
+const selectCircuit = (session: Session, provider: string, scope: string) =>
   session.db
     .selectFrom('circuits')
     .selectAll()
     .where('provider', '=', provider)
     .where('scope', '=', scope as ScopeId)
-    .executeTakeFirst()
+
+export const circuitOf = (session: Session, provider: string, scope: string): Promise<CircuitRow | undefined> =>
+  selectCircuit(session, provider, scope).executeTakeFirst()
 
 /** Locked for this transaction: two backends of an account may fail at once. */
 export const lockCircuit = (tx: Tx, provider: string, scope: string): Promise<CircuitRow | undefined> =>
-  forUpdate(
-    tx,
-    tx.db
-      .selectFrom('circuits')
-      .selectAll()
-      .where('provider', '=', provider)
-      .where('scope', '=', scope as ScopeId),
-  ).executeTakeFirst()
+  forUpdate(tx, selectCircuit(tx, provider, scope)).executeTakeFirst()
 
 export const saveCircuit = async (tx: Tx, row: CircuitRow): Promise<void> => {
   const { provider, scope, ...values } = row

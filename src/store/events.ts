@@ -128,19 +128,15 @@ export const readEvents = async (store: Store, filter: EventFilter): Promise<{ e
   })
 }
 
+const newestSeq = async (session: Session): Promise<number | null> => {
+  const query = session.db.selectFrom('events').select((s) => s.fn.max('seq').as('seq'))
+  return (await query.executeTakeFirst())?.seq ?? null
+}
+
 /** The highest sequence number, where a follower starts that wants only future events. */
 export const newestEvent = async (store: Store): Promise<number> => {
   await publish(store)
-  return store.read(async (session) =>
-    Number(
-      (
-        await session.db
-          .selectFrom('events')
-          .select((s) => s.fn.max('seq').as('seq'))
-          .executeTakeFirst()
-      )?.seq ?? 0,
-    ),
-  )
+  return Number((await store.read(newestSeq)) ?? 0)
 }
 
 const expiringPage = 1000
@@ -175,13 +171,7 @@ export const expireEventsAfter = async (
   if (ids.length === 0) return last.id
   await store.write(async (tx) => {
     await alone(tx)
-    const newest =
-      (
-        await tx.db
-          .selectFrom('events')
-          .select((s) => s.fn.max('seq').as('seq'))
-          .executeTakeFirst()
-      )?.seq ?? null
+    const newest = await newestSeq(tx)
     const going = (await rowsIn(tx, 'events', 'id', ids)).filter((row) => row.seq === null || row.seq !== newest).map((row) => row.id)
     if (going.length === 0) return
     await tx.db.deleteFrom('event_targets').where('event_id', 'in', going).execute()

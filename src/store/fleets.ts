@@ -28,36 +28,19 @@ export const listFleets = (session: Session, project: string | null): Promise<Fl
 
 const living = ['pending', 'provisioning', 'idle', 'busy', 'terminating'] as const
 
+const membersOf = (session: Session, fleet: Pick<FleetRow, 'project' | 'name'>) =>
+  session.db.selectFrom('instances').selectAll().where('project', '=', fleet.project).where('fleet', '=', fleet.name)
+
 /** The fleet's instances that are not terminated. */
 export const livingMembers = (session: Session, fleet: Pick<FleetRow, 'project' | 'name'>): Promise<InstanceRow[]> =>
-  session.db
-    .selectFrom('instances')
-    .selectAll()
-    .where('project', '=', fleet.project)
-    .where('fleet', '=', fleet.name)
-    .where('state', 'in', living)
-    .execute()
+  membersOf(session, fleet).where('state', 'in', living).execute()
 
 /** The fleet's instances that were terminated since this time. */
 export const endedMembers = (session: Session, fleet: Pick<FleetRow, 'project' | 'name'>, sinceMs: number): Promise<InstanceRow[]> =>
-  session.db
-    .selectFrom('instances')
-    .selectAll()
-    .where('project', '=', fleet.project)
-    .where('fleet', '=', fleet.name)
-    .where('state', '=', 'terminated')
-    .where('changed_at', '>=', sinceMs)
-    .execute()
+  membersOf(session, fleet).where('state', '=', 'terminated').where('changed_at', '>=', sinceMs).execute()
 
 export const idleMembers = (session: Session, fleet: Pick<FleetRow, 'project' | 'name'>): Promise<InstanceRow[]> =>
-  session.db
-    .selectFrom('instances')
-    .selectAll()
-    .where('project', '=', fleet.project)
-    .where('fleet', '=', fleet.name)
-    .where('state', '=', 'idle')
-    .where('lease_id', 'is', null)
-    .execute()
+  membersOf(session, fleet).where('state', '=', 'idle').where('lease_id', 'is', null).execute()
 
 /**
  * Assigns one ready box to the lease in a guarded update, so that only one of any concurrent callers gets it. Fences off the row's worker.

@@ -105,13 +105,11 @@ export const saveAppSet = async (tx: Tx, { controllerId }: Holding, body: string
 export const listApplications = (session: Session, controllerId: string): Promise<ApplicationRow[]> =>
   session.db.selectFrom('applications').selectAll().where('controller_id', '=', controllerId).orderBy('application').execute()
 
+const selectApplication = (session: Session, controllerId: string, application: string) =>
+  session.db.selectFrom('applications').selectAll().where('controller_id', '=', controllerId).where('application', '=', application)
+
 export const applicationRow = (session: Session, controllerId: string, application: string): Promise<ApplicationRow | undefined> =>
-  session.db
-    .selectFrom('applications')
-    .selectAll()
-    .where('controller_id', '=', controllerId)
-    .where('application', '=', application)
-    .executeTakeFirst()
+  selectApplication(session, controllerId, application).executeTakeFirst()
 
 /** The applications with a pending request. */
 export const requestedApplications = async (session: Session, controllerId: string): Promise<{ application: string; request: string }[]> =>
@@ -152,10 +150,7 @@ export const requestSync = async (tx: Tx, controllerId: string, application: str
 }
 
 export const lockApplication = (tx: Tx, controllerId: string, application: string): Promise<ApplicationRow | undefined> =>
-  forUpdate(
-    tx,
-    tx.db.selectFrom('applications').selectAll().where('controller_id', '=', controllerId).where('application', '=', application),
-  ).executeTakeFirst()
+  forUpdate(tx, selectApplication(tx, controllerId, application)).executeTakeFirst()
 
 /** Call inside `whileLocked`. Records how a request ended; a newer request stays pending. @param ended JSON */
 export const endRequest = async (tx: Tx, { controllerId }: Holding, application: string, request: string, ended: string): Promise<void> => {
