@@ -1,10 +1,5 @@
 /** Authorization for applications. They belong to no project, so project-scoped tokens are always refused. */
-import { requireGlobalAdmin, requireOperator, type Actor } from '../engine/actor.ts'
-import { LeaseholdError } from '../model/errors.ts'
-
-const forbid = (message: string): never => {
-  throw new LeaseholdError('forbidden', message)
-}
+import { requireGlobalAdmin, requireOperator, forbid, type Actor } from '../engine/actor.ts'
 
 const requireEveryProject = (actor: Actor): void => {
   if (actor.project !== null)

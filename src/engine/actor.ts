@@ -28,7 +28,7 @@ export const isAdmin = (actor: Actor): boolean => actor.onlyLease === null && ac
 /** Administers every project, not just one. */
 const isGlobalAdmin = (actor: Actor): boolean => isAdmin(actor) && actor.project === null
 
-const forbid = (message: string): never => {
+export const forbid = (message: string): never => {
   throw new LeaseholdError('forbidden', message)
 }
 export const requireOperator = (actor: Actor): void => {

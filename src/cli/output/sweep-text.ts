@@ -6,15 +6,12 @@ import { shortPlanId } from '../../model/sweep/limits.ts'
 import { untrackedReason } from '../../model/sweep/untracked-text.ts'
 import { deletesOrphans } from '../../model/settings/sweep.ts'
 import { sweepStatus } from '../../model/status/sweep.ts'
-import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
+import { reasonText } from '../../model/sweep/verdict-reasons.ts'
 import type { FindingView, SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import { paint, printable, relative, type Style } from './text.ts'
 
 export const outcomeStyle = (outcome: string): Style => (outcome === 'clean' ? 'green' : outcome === 'failed' ? 'red' : 'yellow')
-
-const reasonText = (code: string): string =>
-  Object.hasOwn(verdictReasons, code) ? verdictReasons[code as keyof typeof verdictReasons].text : ''
 
 const coverageNotes = (cells: readonly SweepCellView[]): string =>
   cells

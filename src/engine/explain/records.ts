@@ -4,7 +4,7 @@ import { briefDuration } from '../../lib/duration.ts'
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
 import { advice, step, type Step } from '../../model/explain/next-step.ts'
-import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
+import { reasonText } from '../../model/sweep/verdict-reasons.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { circuitOpenUntil, circuitText, triggersText } from '../../model/sweep/index.ts'
 import { cellsOf } from '../../store/cells.ts'
@@ -23,9 +23,6 @@ const outcomes: Record<string, string> = {
   unsettled: 'A follow-up sweep is needed soon.',
   failed: 'The sweep failed and will be retried with backoff.',
 }
-
-const textOfReason = (code: string): string =>
-  Object.hasOwn(verdictReasons, code) ? verdictReasons[code as keyof typeof verdictReasons].text : ''
 
 const planNode = (plan: NonNullable<SweepReport['plan']>, at: number): ExplanationNode =>
   node(
@@ -63,7 +60,7 @@ const reportNodes = (report: SweepReport): ExplanationNode[] => {
       at,
       `Found ${counts.seen} of ${counted(counts.expected, 'active box', 'active boxes')} expected; the account has ${counted(counts.oursInScope, 'managed group')}`,
     ),
-    ...Object.entries(report.verdicts).map(([reason, count]) => node('verdict', at, `${count} × ${reason}: ${textOfReason(reason)}`)),
+    ...Object.entries(report.verdicts).map(([reason, count]) => node('verdict', at, `${count} × ${reason}: ${reasonText(reason)}`)),
     report.plan === null ? null : planNode(report.plan, at),
   ]
   return nodes.filter((one) => one !== null)

@@ -7,7 +7,7 @@ import { unknownCause } from '../../model/removal/missing-member.ts'
 import { removalStateTexts } from '../../model/removal/state.ts'
 import { proofTexts } from '../../model/sweep/ownership.ts'
 import type { FoundEvidence, PlanApproval, RemovalEvidence } from '../../model/removal/evidence.ts'
-import { verdictReasons, type ReasonOf } from '../../model/sweep/verdict-reasons.ts'
+import { reasonText, type ReasonOf } from '../../model/sweep/verdict-reasons.ts'
 import type {
   ReceiptCallView,
   ReceiptFoundView,
@@ -63,8 +63,6 @@ const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
   'fleet-replaced': 'an operator asked the fleet to replace the box',
   'fleet-old': 'the box reached its maximum age in the fleet',
 }
-const reasonText = (reason: string): string =>
-  Object.hasOwn(verdictReasons, reason) ? verdictReasons[reason as keyof typeof verdictReasons].text : ''
 /** Empty if this version does not know the cause. */
 const causeText = (cause: string): string => (Object.hasOwn(causes, cause) ? causes[cause as keyof typeof causes] : reasonText(cause))
 

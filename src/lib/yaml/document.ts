@@ -26,6 +26,7 @@ export interface Document {
 }
 
 export const isMap = (value: Json | undefined): value is JsonMap => typeof value === 'object' && value !== null && !Array.isArray(value)
+export const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 
 /** Undefined: there is nothing at that path. */
 export const valueAt = (value: Json, path: Path): Json | undefined => {

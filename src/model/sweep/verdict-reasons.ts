@@ -183,3 +183,6 @@ export type VerdictReason = keyof typeof verdictReasons
 export type ReasonOf<K extends VerdictKind> = Extract<VerdictReason, `${K}.${string}`>
 
 export const reasonOf = (code: VerdictReason): Reason => verdictReasons[code]
+
+/** Empty for a code that this version does not know. */
+export const reasonText = (code: string): string => (Object.hasOwn(verdictReasons, code) ? reasonOf(code as VerdictReason).text : '')

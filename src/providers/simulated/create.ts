@@ -1,10 +1,11 @@
 import type { ScopeId } from '../../model/ids.ts'
+import { attemptTags } from '../cloud/tags.ts'
 import type { CreateOutcome, CreateRequest } from '../contract.ts'
 import { type Client, CloudError, ratedBy, request as ask } from './api.ts'
 import type { LaunchSpec } from './cloud.ts'
 import type { SimulatedConfig } from './config.ts'
 import { foundOf } from './found.ts'
-import { defaultLocations, ownerKind, tag } from './words.ts'
+import { defaultLocations, ownerKind } from './words.ts'
 
 const members = ['disk', 'nic', 'ip'] as const
 
@@ -37,13 +38,7 @@ export const createGroup = async (
       message: `this backend has no location ${request.location}; available: ${config.locations.join(', ')}`,
     }
   if (signal.aborted) return { kind: 'rejected', code: 'aborted', message: 'the call was aborted before any request was sent' }
-  const tags = {
-    ...request.labels,
-    [tag.ref]: request.ref,
-    [tag.installation]: request.installation,
-    [tag.attempt]: request.attemptToken,
-    ...(request.mac === null ? {} : { [tag.mac]: request.mac }),
-  }
+  const tags = attemptTags(request)
   try {
     return await ask(
       client,

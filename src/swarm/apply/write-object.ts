@@ -16,7 +16,7 @@ import { hasStalePorts, sharesPort, withoutPortsOf } from '../model/objects/publ
 import type { ServiceSpec } from '../model/objects/types.ts'
 import { claimId, claimLabel, contentLabel, uidLabel } from '../model/objects/stamp.ts'
 import type { CreateOutcome, FileSpec, Labels, NamedSpec, RegistryContext, Swarm, SwarmService, UpdateOutcome } from '../docker/index.ts'
-import type { RecordsContext } from '../records/write.ts'
+import { sameLabels, type RecordsContext } from '../records/write.ts'
 import type { Images } from './images.ts'
 import { liveObject, liveService } from './observe.ts'
 
@@ -118,9 +118,6 @@ export const relabelObject = async (target: Target, entry: PlanEntry, labels: La
   if (after.kind === 'present' && sameLabels(after.object.labels, wanted)) return done(id, 'updated', notes)
   return failed(`failed to update the labels of ${kind} ${name}: ${updateText(updated)}`)
 }
-
-const sameLabels = (a: Labels, b: Labels): boolean =>
-  Object.keys(a).length === Object.keys(b).length && Object.entries(a).every(([key, value]) => b[key] === value)
 
 export const updateText = (outcome: UpdateOutcome): string => {
   switch (outcome.kind) {

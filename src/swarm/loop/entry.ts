@@ -107,7 +107,7 @@ const nothing: Shown = {
   failures: 0,
 }
 
-const parsed = <T>(text: string | null): T | null => (text === null ? null : (JSON.parse(text) as T))
+export const parsed = <T>(text: string | null): T | null => (text === null ? null : (JSON.parse(text) as T))
 
 export const rolloutHistoryIn = (row: ApplicationRow | undefined): RolloutHistory =>
   parsed<StoredBody>(row?.body ?? null)?.rolloutHistory ?? noHistory

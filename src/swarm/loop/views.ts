@@ -2,12 +2,10 @@
 import type { Application } from '../model/app-set.ts'
 import { unknownRollout } from '../model/rollout/types.ts'
 import type { ApplicationRow, AppSetRow } from '../../store/swarm/applications.ts'
-import type { StoredBody, StoredPlan } from './entry.ts'
+import { parsed, type StoredBody, type StoredPlan } from './entry.ts'
 import type { StoredAppSet } from './loop.ts'
 import { planTextOf } from './plan.ts'
 import type { ApplicationFilter, ApplicationView, AppSetView, DiffView, EndedRequestView, RequestView, StatusView } from './service.ts'
-
-const parsed = <T>(text: string | null): T | null => (text === null ? null : (JSON.parse(text) as T))
 
 export const applicationView = (row: ApplicationRow): ApplicationView => {
   const spec = JSON.parse(row.spec) as Application

@@ -1,6 +1,6 @@
 /** The health of a release's services, based only on their tasks. It is independent of whether they match the declaration. */
 import { nameIn, type Listing, type LiveObject, type LiveTask } from './diff/observed.ts'
-import { isMap, type Json, type JsonMap } from '../../lib/yaml/document.ts'
+import { isMap, mapOf, type Json, type JsonMap } from '../../lib/yaml/document.ts'
 import { restartOf, roleLabel, roleOf } from './role.ts'
 import type { Health, Role } from '../../model/swarm/stored.ts'
 import { constraintTextsOf } from './objects/constraints.ts'
@@ -52,7 +52,6 @@ const healthy: HealthResult = { health: 'healthy', why: null }
 
 const failed: ReadonlySet<string> = new Set(['failed', 'rejected', 'orphaned'])
 
-const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 const countOf = (value: Json | undefined, otherwise: number): number => (typeof value === 'number' ? value : otherwise)
 
 export const cleanExitText = `a task exited with status 0, but the service counts as a server; if it is meant to end, add ${roleLabel}: task to its deploy.labels`

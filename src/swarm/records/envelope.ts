@@ -2,8 +2,8 @@
  * Encodes a record as a config's bytes, and decodes it. The signature covers the type, the key id and the whole body, as canonical JSON.
  * Revisions are compressed, because their manifests are long.
  */
-import { createHash } from 'node:crypto'
 import { gunzipSync, gzipSync } from 'node:zlib'
+import { sha256 } from '../../lib/sha256.ts'
 import { type Bodies, envelopeText, fieldsOf, mostDataBytes, mostPlainBytes, parseBody, recordVersion } from '../model/records.ts'
 import { type Keys, type KnownKey, type Signer, isSigned } from './keys.ts'
 import { PoisonError } from './poison.ts'
@@ -14,8 +14,6 @@ export interface Encoded {
   /** SHA-256 of the bytes, in hex. */
   hash: string
 }
-
-export const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
 export class RecordTooLargeError extends Error {}
 
@@ -28,7 +26,7 @@ export const encode = <T extends keyof Bodies>(type: T, body: Bodies[T], signer:
   const bytes = type === 'revision' ? gzipSync(plain, { level: 9 }) : plain
   if (bytes.byteLength > mostDataBytes)
     throw new RecordTooLargeError(`the record would have ${bytes.byteLength} bytes; the safe limit for Swarm is ${mostDataBytes}`)
-  return { base64: bytes.toString('base64'), hash: hashOf(bytes) }
+  return { base64: bytes.toString('base64'), hash: sha256(bytes) }
 }
 
 const unpack = (type: keyof Bodies, bytes: Buffer): Buffer => {
@@ -94,7 +92,7 @@ const openBytes = <T extends keyof Bodies>(type: T, base64: string | undefined):
   const parsed = parseBody(type, body)
   if (parsed === null) throw new PoisonError('bad-shape', `its content is an incomplete ${type} record`)
   if (typeof key !== 'string' || typeof signature !== 'string') throw new PoisonError('unsigned', 'it is not signed')
-  return { body: parsed, keyId: key, signature, hash: hashOf(bytes) }
+  return { body: parsed, keyId: key, signature, hash: sha256(bytes) }
 }
 
 /**

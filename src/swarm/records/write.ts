@@ -76,7 +76,7 @@ export const createRecord = async (context: RecordsContext, wanted: NewRecord): 
   return { kind: 'unknown', error: made.kind === 'uncertain' ? made.error : `record ${wanted.name} was created but cannot be read` }
 }
 
-const sameLabels = (a: Labels, b: Labels): boolean =>
+export const sameLabels = (a: Labels, b: Labels): boolean =>
   Object.keys(a).length === Object.keys(b).length && Object.entries(a).every(([key, value]) => b[key] === value)
 
 export interface Relabelled {

@@ -1,6 +1,6 @@
 /** Operator requests to prune: explain and override. Any replica answers them from the database. */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/operator-audit.ts'
+import { auditOperator, requireReason } from '../../engine/operator-audit.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { HoldOverride } from '../../model/swarm/stored.ts'
@@ -110,7 +110,7 @@ export const overrideBlock = async (
   row: ApplicationRow,
   reason: string,
 ): Promise<{ application: string; endsAt: number; services?: string[] }> => {
-  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
+  requireReason(reason)
   const { application } = row
   const [hold = await rolloutBlock(store, status, row)] = status.sweeps
     .flatMap((one) => one.heldBy)

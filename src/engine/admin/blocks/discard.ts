@@ -24,7 +24,7 @@ import { readKeeping } from '../../keeping/read.ts'
 import { checkOwnership, manualRemedy, mayWaive } from '../../groups/ownership.ts'
 import { findGroup } from '../../groups/subject.ts'
 import { isInUse, type Watched } from '../../groups/watched.ts'
-import { auditOperator } from '../../operator-audit.ts'
+import { auditOperator, requireReason } from '../../operator-audit.ts'
 import { event, leaseTarget } from '../../record.ts'
 import { backstopPolicyOf } from '../../sweep/load.ts'
 
@@ -189,8 +189,7 @@ export const discardKept = async (
   signal: AbortSignal,
 ): Promise<KeepingView> => {
   requireApprover(actor)
-  const reason = input.reason.trim()
-  if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
+  const reason = requireReason(input.reason)
   const subject = await resolveGroup(context, actor, key)
   const { group } = subject
   const { attempt, lease, removal } = group

@@ -28,7 +28,7 @@ import { moveLocalBackends } from '../../installation/local-backends.ts'
 import { freshKey } from '../../identity/keyring.ts'
 import { event, resolveAbout } from '../../record.ts'
 import { installationTarget } from '../../installation/location-check.ts'
-import { auditOperator } from '../../operator-audit.ts'
+import { auditOperator, requireReason } from '../../operator-audit.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 import type { AdoptionPreview } from '../../../model/sweep/newer.ts'
 
@@ -89,12 +89,6 @@ export const readInstallationView = async (context: EngineContext, actor: Actor)
   return context.store.read(async (session) => viewOf(session, actor, await readLocation(session)))
 }
 
-const reasonOf = (text: string): string => {
-  const reason = text.trim()
-  if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
-  return reason
-}
-
 const notStopped = (what: string): LeaseholdError =>
   new LeaseholdError('not_stopped', `nothing to ${what}: removals are not stopped, and this database shows no sign of being a copy`)
 
@@ -120,7 +114,7 @@ export const adoptInstallation = async (
   input: { reason: string; original?: 'stopped' },
 ): Promise<InstallationView> => {
   requireGlobalAdmin(actor)
-  const reason = reasonOf(input.reason)
+  const reason = requireReason(input.reason)
   const { place, marker } = await context.store.read(async (session) => ({
     place: await readLocation(session),
     marker: await readMark(session),
@@ -197,7 +191,7 @@ export const forkInstallation = async (
   input: { reason: string; when: 'stopped' | 'always' },
 ): Promise<InstallationView> => {
   requireGlobalAdmin(actor)
-  const reason = reasonOf(input.reason)
+  const reason = requireReason(input.reason)
   const place = await context.store.read((session) => readLocation(session))
   const abandoned = await context.store.write(async (tx) => {
     const row = await lockInstallation(tx)
@@ -222,7 +216,7 @@ export const forkInstallation = async (
  */
 export const rotateKey = async (context: EngineContext, actor: Actor, input: { reason: string }): Promise<InstallationView> => {
   requireGlobalAdmin(actor)
-  const reason = reasonOf(input.reason)
+  const reason = requireReason(input.reason)
   const fresh = freshKey()
   await context.store.write(async (tx) => {
     const row = await lockInstallation(tx)

@@ -31,17 +31,11 @@ import { whyOutOfReach } from '../../backends/account.ts'
 import type { EngineContext } from '../../context.ts'
 import { event, instanceTarget, leaseTarget, resourceTargets } from '../../record.ts'
 import { loadRemovals } from '../../remove/load.ts'
-import { auditOperator } from '../../operator-audit.ts'
+import { auditOperator, requireReason } from '../../operator-audit.ts'
 import { failLease } from '../../fail-lease.ts'
 import { getRemoval, removalNotFound } from './removals.ts'
 import { removalOfStrandedBox } from './stranded-box.ts'
 import type { RemovalEvidence } from '../../../model/removal/evidence.ts'
-
-const reasonOf = (reason: string): string => {
-  const details = reason.trim()
-  if (details === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
-  return details
-}
 
 /** Audit fields besides the removal, fingerprint and reason. */
 type AuditDetails = { action: string } & Record<string, unknown>
@@ -89,7 +83,7 @@ const applyReview = async (
   write: (tx: Tx, locked: Locked, reason: string) => Promise<AuditDetails>,
 ): Promise<RemovalView> => {
   requireApprover(actor)
-  const why = reasonOf(reason)
+  const why = requireReason(reason)
   const row = await context.store.write(async (tx) => {
     const locked = await lockAll(tx, actor, id)
     const { row: removal } = locked
@@ -236,7 +230,7 @@ export const closeRemoval = async (
   input: { reason: string; fingerprint?: string },
 ): Promise<RemovalView> => {
   requireApprover(actor)
-  reasonOf(input.reason)
+  requireReason(input.reason)
   if (id.startsWith('in_')) return closeRemoval(context, actor, await removalOfStrandedBox(context, actor, id), input)
   const [seen, account] = await Promise.all([readBeforeClosing(context, actor, id), accountOf(context, actor, id)])
   return applyReview(context, actor, { id, ...input }, async (tx, locked, reason) => {

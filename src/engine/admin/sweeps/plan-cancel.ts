@@ -13,7 +13,7 @@ import { loadWait, saveWait } from '../../sweep/approval-wait.ts'
 import { orphanLimits } from '../../sweep/load.ts'
 import { droppedOf, entriesOf, planTargets } from '../../sweep/approved.ts'
 import { eachBounded } from '../../../lib/bounded.ts'
-import { auditOperator } from '../../operator-audit.ts'
+import { auditOperator, requireReason } from '../../operator-audit.ts'
 import { getPlan, planNotFound, resolvePlan } from './plans.ts'
 import { untouchedByPlan, withdrawRemoval } from '../leases/removal-review.ts'
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
@@ -61,8 +61,7 @@ const settle = async (tx: Tx, actor: Actor, row: PlanRow, waiting: readonly stri
  */
 export const dropPlan = async (context: EngineContext, actor: Actor, key: string, reason: string): Promise<PlanView> => {
   requireApprover(actor)
-  const why = reason.trim()
-  if (why === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
+  const why = requireReason(reason)
   const { id } = await context.store.read((session) => resolvePlan(session, actor, key))
   const began = await context.store.write(async (tx) => {
     const known = await resolvePlan(tx, actor, id)

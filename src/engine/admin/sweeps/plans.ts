@@ -18,7 +18,7 @@ import { droppedOf, entriesOf, planTargets, writePlan } from '../../sweep/approv
 import { dryRun } from '../../sweep/dry-run.ts'
 import { eachBounded } from '../../../lib/bounded.ts'
 import { ownerNameOf } from '../../../store/owner-names.ts'
-import { auditOperator } from '../../operator-audit.ts'
+import { auditOperator, requireReason } from '../../operator-audit.ts'
 import { requestSweepOf } from '../../../store/cleanups.ts'
 import { backendsFor, workFor, type SweepInput } from './sweeps.ts'
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
@@ -236,7 +236,7 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
  */
 export const approvePlan = async (context: EngineContext, actor: Actor, key: string, reason: string): Promise<PlanView> => {
   requireApprover(actor)
-  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
+  requireReason(reason)
   const { id } = await context.store.read((session) => resolvePlan(session, actor, key))
   const approved = await context.store.write(async (tx) => {
     const row = await lockPlan(tx, id)

@@ -1,5 +1,5 @@
 /** One Compose file, valid by the schema, with every short form written out. */
-import { isMap, type Json, type JsonMap } from '../../../lib/yaml/document.ts'
+import { mapOf, type JsonMap } from '../../../lib/yaml/document.ts'
 import { normalizeFileObject, normalizeNetwork, normalizeVolume } from './normalize-objects.ts'
 import { normalizeService, type Surroundings } from './normalize-service.ts'
 import { scalarText } from './shapes.ts'
@@ -26,5 +26,3 @@ export const envFilesOf = (file: JsonMap): { path: (string | number)[]; file: st
     if (typeof given === 'string') return [{ path: ['services', name, 'env_file'], file: given }]
     return (Array.isArray(given) ? given : []).map((one, index) => ({ path: ['services', name, 'env_file', index], file: scalarText(one) }))
   })
-
-const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})

@@ -3,7 +3,7 @@
  * in, unordered lists are sorted, and empty values are dropped.
  */
 import { byText } from '../compose/shapes.ts'
-import { isMap, type Json, type JsonMap } from '../../../lib/yaml/document.ts'
+import { isMap, mapOf, type Json, type JsonMap } from '../../../lib/yaml/document.ts'
 import { canonicalAddress } from '../objects/addresses.ts'
 
 const second = 1_000_000_000
@@ -46,7 +46,6 @@ export const canonicalService = (spec: JsonMap, networkName: (id: string) => str
   }) as JsonMap
 }
 
-const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 const listOf = (value: Json | undefined): Json[] => (Array.isArray(value) ? value : [])
 const textOf = (value: Json | undefined): string => (typeof value === 'string' ? value : '')
 const sorted = (value: Json | undefined): Json => listOf(value).map(textOf).toSorted(byText)

@@ -1,6 +1,6 @@
 /** A node creates a volume from the first mount that names it, and ignores the driver, options and labels of every later one. */
 import { explicitKeepLabel } from '../../../model/keeping/explicit-label.ts'
-import { isMap, valueAt, type Json, type JsonMap } from '../../../lib/yaml/document.ts'
+import { valueAt, mapOf, type JsonMap } from '../../../lib/yaml/document.ts'
 import { isReserved, namespaceLabel } from '../objects/stamp.ts'
 import type { ReleaseObjects } from '../objects/types.ts'
 import { changesBetween, type Change } from './changes.ts'
@@ -16,8 +16,6 @@ export interface DeployedSpec {
 /** What the nodes reported of a volume whose definition changed. `where` is a clause for the refusal. */
 export type OldVolume = { state: 'absent' } | { state: 'present' | 'unknown'; where: string }
 export type OldVolumes = ReadonlyMap<string, OldVolume>
-
-const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 
 /** How the spec would create the volume; null unless it mounts the volume as the release's own. */
 const definitionIn = (spec: JsonMap, release: string, volume: string): JsonMap | null => {

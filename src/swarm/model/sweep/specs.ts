@@ -1,9 +1,8 @@
 /** What prune reads from the spec of a service, and the one change that it makes to it. */
 import { labelOf, labelsIn, nameIn, type LiveObject } from '../diff/observed.ts'
-import { isMap, type Json, type JsonMap } from '../../../lib/yaml/document.ts'
+import { isMap, mapOf, type Json, type JsonMap } from '../../../lib/yaml/document.ts'
 import { nowhere, removingLabel, type ScaleChange, type ScaledService, type ServiceMode } from './scale-first.ts'
 
-const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 const listOf = (value: Json | undefined): readonly Json[] => (Array.isArray(value) ? value : [])
 const templateOf = (spec: JsonMap): JsonMap => mapOf(spec['TaskTemplate'])
 const placementOf = (spec: JsonMap): JsonMap => mapOf(templateOf(spec)['Placement'])
