@@ -10,7 +10,7 @@ import { advice, step } from '../../model/explain/next-step.ts'
 import { outlooks, undecided } from '../../model/explain/sweep-outlook.ts'
 import { cellsNot } from '../../model/sweep/inventory.ts'
 import { isVerifiedManaged } from '../../model/sweep/verdict-case.ts'
-import { resourceKey, type ResourceName } from '../../model/removal/identity.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { FoundResource, ListedResource, ResourceIdentity } from '../../providers/contract.ts'
 import { listBackends } from '../../store/backends.ts'
@@ -39,8 +39,14 @@ export type LiveRead =
   /** `why` is shown to the caller. */
   | { kind: 'unknown'; why: string; hasFailed?: boolean }
 
+interface Key {
+  provider: string
+  location: string
+  nativeId: string
+}
+
 /** Wraps the provider to call `seen` when a listing shows the resource. */
-const watched = (work: SweepWork, key: ResourceName, seen: (one: ListedResource) => void): SweepWork => {
+const watched = (work: SweepWork, key: Key, seen: (one: ListedResource) => void): SweepWork => {
   const { provider } = work
   const list: SweepWork['provider']['list'] = async function* (locations, config, call) {
     for await (const item of provider.list(locations, config, call)) {
@@ -114,7 +120,7 @@ const explainContradiction = (work: SweepWork, key: string, why: string, now: nu
 /** Listings show only resources with a ref. An exact read finds others, if their native id is also their immutable id. */
 export const exactRead = async (
   work: SweepWork,
-  key: Omit<ResourceName, 'provider'>,
+  key: Omit<Key, 'provider'>,
   scope: ScopeId,
   signal: AbortSignal,
 ): Promise<FoundResource | null> => {
@@ -193,13 +199,7 @@ const explainShared = (work: SweepWork, { resource }: FoundResource, key: string
   }
 }
 
-const readThrough = async (
-  context: EngineContext,
-  actor: Actor,
-  given: SweepWork,
-  key: ResourceName,
-  signal: AbortSignal,
-): Promise<LiveRead> => {
+const readThrough = async (context: EngineContext, actor: Actor, given: SweepWork, key: Key, signal: AbortSignal): Promise<LiveRead> => {
   const name = resourceKey(key.provider, key.location, key.nativeId)
   const found: ListedResource[] = []
   const work = watched(given, key, (one) => found.push(one))

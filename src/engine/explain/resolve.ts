@@ -5,7 +5,7 @@
 import { sql, type RawBuilder } from 'kysely'
 import { isLeaseId, isRef } from '../../model/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { AttemptId } from '../../model/ids.ts'
+import type { AttemptId, RemovalId } from '../../model/ids.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { goneOf, identitiesOf } from '../../model/removal/record.ts'
 import { attemptById, companionsOf, type AttemptRow } from '../../store/attempts.ts'
@@ -19,7 +19,7 @@ import { findInstance, unleasedByName } from '../../store/instances.ts'
 import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { ledgerByRef } from '../../store/ledger.ts'
 import { findProject, type ProjectRow } from '../../store/projects.ts'
-import { isInState, removalsByIds, type RemovalRow } from '../../store/removals.ts'
+import { isInState, type RemovalRow } from '../../store/removals.ts'
 import { newerFindings } from '../../store/newer.ts'
 import { existingBearers, liveBearers } from '../../store/slugs.ts'
 import { sweepById, type SweepRow } from '../../store/sweeps.ts'
@@ -87,7 +87,11 @@ const ofAttempt = async (session: Session, id: string): Promise<Named> => {
 }
 
 const ofRemoval = async (session: Session, id: string): Promise<Named> => {
-  const [row] = await removalsByIds(session, [id])
+  const row = await session.db
+    .selectFrom('removals')
+    .selectAll()
+    .where('id', '=', id as RemovalId)
+    .executeTakeFirst()
   return row ? { kind: 'owner', type: 'removal', ref: row.ref, removalId: row.id, subject: `removal ${row.id} of ${row.name}` } : nothing
 }
 

@@ -8,13 +8,6 @@ export interface MemberId {
   immutableId: string
 }
 
-/** The parts of a resource key. */
-export interface ResourceName {
-  provider: string
-  location: string
-  nativeId: string
-}
-
 export interface Identity extends MemberId {
   nativeId: string
 }

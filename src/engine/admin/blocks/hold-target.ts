@@ -3,7 +3,6 @@
  * location would appear to work and protect nothing.
  */
 import { LeaseholdError } from '../../../model/errors.ts'
-import type { ResourceName } from '../../../model/removal/identity.ts'
 import { usedLocations } from '../../../store/attempts.ts'
 import { listBackends } from '../../../store/backends.ts'
 import { findingsAbout } from '../../../store/findings.ts'
@@ -11,6 +10,12 @@ import type { Session } from '../../../store/store.ts'
 import type { EngineContext } from '../../context.ts'
 import { swarmProvider, swarmScope } from '../../../model/swarm/unit.ts'
 import { findScope } from '../../../store/scopes.ts'
+
+export interface ResourceName {
+  provider: string
+  location: string
+  nativeId: string
+}
 
 /** @throws LeaseholdError bad_request unless the text is `provider/location/native-id` */
 export const parseResourceName = (text: string): ResourceName => {
