@@ -190,17 +190,10 @@ export const evidenceOf = async (session: Session, refs: readonly string[], read
   return found
 }
 
-interface Bound {
-  ref: string
+interface Bound extends Pick<Joined, 'ref' | 'token' | 'scope' | 'location' | 'kind' | 'native_id' | 'immutable_id'> {
   state: InstanceState
   instance_id: string
   attempt_id: string
-  token: string
-  scope: string
-  location: string
-  kind: string | null
-  native_id: string | null
-  immutable_id: string | null
 }
 
 const boundText = (refs: string, project: string, attemptKey: string): string => `select i.ref, i.state, i.id as instance_id,

@@ -1,17 +1,14 @@
 /** The cloud machines and pods of direct mode in `status`, and their items in its review queue. */
 import type { DirectMachine, Disposition } from '../reports/disposition.ts'
 import type { Price, ReviewItemView, ReviewQueueView } from '../wire/index.ts'
-import { stopCommand } from './overdue.ts'
+import { stopCommand, type ExpiredBox } from './overdue.ts'
 
 export interface GuardStop {
   at: string
   start: string
 }
 
-export interface DirectMachineView {
-  leaseID: string
-  slug: string
-  provider: string
+export interface DirectMachineView extends ExpiredBox {
   backend: string
   state: 'active' | 'kept' | 'held' | 'expired' | 'deleting' | 'deletion-failed'
   disposition: Disposition
@@ -30,8 +27,6 @@ export interface DirectMachineView {
   resultsUntil: string | null
   /** Only with `resultsUntil`, if its guard stops it first: when, and the command that starts it again. */
   guardStop?: GuardStop
-  /** `stop` needs `--reclaim` for it. */
-  isClaimedElsewhere: boolean
 }
 
 /** For a machine that nothing keeps. In the hour after a hold, its lease can be over although no cleanup takes it yet. */

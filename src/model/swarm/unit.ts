@@ -4,7 +4,7 @@
  */
 import { resourceKey } from '../removal/identity.ts'
 import type { PlanApproval } from '../removal/evidence.ts'
-import type { HoldOverride, ListedKind, Place, Role } from './stored.ts'
+import type { HoldOverride, ListedKind, Place, Role, VolumePlace } from './stored.ts'
 import type { PruneRule } from './rules.ts'
 
 export const swarmProvider = 'swarm'
@@ -150,10 +150,7 @@ export interface Retention {
   unchecked?: readonly { nodeId: string; why: string }[]
 }
 
-export interface VolumeNode {
-  uid: string
-  volume: string
-  nodeId: string
+export interface VolumeNode extends VolumePlace {
   hostname: string | null
   /** At scale-down, the volume was in use only on other nodes. */
   isStale: boolean

@@ -1,21 +1,14 @@
 /** A resource as a provider lists it. `ListedResource` of the provider contract fits this type. */
 
 import type { ReadMember } from '../keeping/member.ts'
+import type { Identity } from '../removal/identity.ts'
 
 export interface ObservedResource extends ReadMember {
-  resource: {
-    scope: string
-    location: string
-    kind: string
-    nativeId: string
-    immutableId: string
-    facts?: Readonly<Record<string, string>>
-  }
+  resource: Identity & { facts?: Readonly<Record<string, string>> }
   /** Null: absent or unreadable. */
   tags: { ref: string | null; installation: string | null; attempt: string | null; mac: string | null }
   fixedAttemptToken: string | null
   providerState: string
-  existence: 'exists' | 'going' | 'gone'
   name: string
   createdAt: number | null
   /** Null: unreadable, which is not the same as none. */
