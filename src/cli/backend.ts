@@ -1,6 +1,7 @@
 /** `leasehold backend add|update|list|policy|remove`: a project's configuration of a provider. */
 import type { Command } from 'commander'
 import { noteDefaultChosen } from '../leasing/used-boxes.ts'
+import { parseJson } from '../lib/mapping.ts'
 import { backendConfig, normalised } from '../model/settings/shapes.ts'
 import type { BackendView } from '../model/wire/index.ts'
 import { descriptorOf, providerNames } from '../providers/registry.ts'
@@ -100,11 +101,8 @@ const dockerSettings = (flags: Flags, set: readonly (readonly [string, unknown])
 
 /** `true`, `3` and `"text"` are what they are in JSON; all else is text. */
 const jsonOrText = (text: string): unknown => {
-  try {
-    return JSON.parse(text) as unknown
-  } catch {
-    return text
-  }
+  const value = parseJson(text)
+  return value === undefined ? text : value
 }
 
 /** Values have the same spellings as in `leasehold.yml`; the provider converts its own. Paths are sent as typed, because they name files on the coordinator's host. */

@@ -3,6 +3,7 @@ import { decideReturned } from '../../model/fleet/index.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
 import { attemptById } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
+import { unlocked } from '../../store/due.ts'
 import { fleetOf } from '../../store/fleets.ts'
 import { instancesByIds, lockInstances, updateInstance } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
@@ -34,9 +35,7 @@ export const beginReturn = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   await updateInstance(tx, instance.id, {
     wiping_since: tx.now,
     changed_at: tx.now,
-    due_at: tx.now,
-    lock_owner: null,
-    lock_until: null,
+    ...unlocked(tx.now),
     lock_fence: instance.lock_fence + 1,
   })
 }

@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { processAlive, processStart } from '../../lib/host.ts'
 import { makeFolder } from '../../lib/make-folder.ts'
+import { parseMapping } from '../../lib/mapping.ts'
 import { type InitFacts, parseInitFile } from './identity.ts'
 import { type BoxMode, errorCode } from './words.ts'
 
@@ -54,13 +55,10 @@ const removingFolder = (dataFolder: string, nativeId: string): string => join(bo
 const making = /^\.making-([a-z][a-z0-9]{11})-(\d+)-(\d+)-[0-9a-f]+$/
 
 const parseRecord = (text: string): BoxRecord | null => {
-  try {
-    const value = JSON.parse(text) as BoxRecord
-    const texts = [value.ref, value.installation, value.attemptToken, value.mode]
-    return value.version === 1 && texts.every((field) => typeof field === 'string' && field !== '') ? value : null
-  } catch {
-    return null
-  }
+  const value = parseMapping(text) as BoxRecord | null
+  if (value === null) return null
+  const texts = [value.ref, value.installation, value.attemptToken, value.mode]
+  return value.version === 1 && texts.every((field) => typeof field === 'string' && field !== '') ? value : null
 }
 
 const readText = async (path: string): Promise<string | null> => {

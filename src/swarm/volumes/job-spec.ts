@@ -1,4 +1,5 @@
 /** The job service that carries a request to nodes: its spec, how it is recognized later, and how its output is parsed. */
+import { parseJson } from '../../lib/mapping.ts'
 import { isNodeVolume } from '../model/sweep/node-volumes.ts'
 import { fieldsOf } from '../model/records.ts'
 import type { NamedSpec } from '../docker/index.ts'
@@ -57,13 +58,9 @@ const isDeletion = (value: unknown): value is NodeReport['deletions'][number] =>
 /** @returns null if the log has no complete reply to this request */
 export const replyIn = (log: string, nonce: string): NodeReply | null => {
   const base64 = [...log.matchAll(new RegExp(`${nonce}:([A-Za-z0-9+/=]+);`, 'g'))].map((match) => match[1]).join('')
-  try {
-    const { error, report } = fieldsOf(JSON.parse(Buffer.from(base64, 'base64').toString()))
-    if (typeof error === 'string') return { error }
-    const { volumes, deletions } = fieldsOf(report)
-    const whole = Array.isArray(volumes) && volumes.every(isNodeVolume) && Array.isArray(deletions) && deletions.every(isDeletion)
-    return whole ? { report: { volumes, deletions } } : null
-  } catch {
-    return null
-  }
+  const { error, report } = fieldsOf(parseJson(Buffer.from(base64, 'base64').toString()))
+  if (typeof error === 'string') return { error }
+  const { volumes, deletions } = fieldsOf(report)
+  const whole = Array.isArray(volumes) && volumes.every(isNodeVolume) && Array.isArray(deletions) && deletions.every(isDeletion)
+  return whole ? { report: { volumes, deletions } } : null
 }
