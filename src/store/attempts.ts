@@ -5,7 +5,7 @@ import { sql } from 'kysely'
 import { hex, uuidv7Hex } from '../lib/ids.ts'
 import { noBackstopFact } from '../model/keeping/backstop.ts'
 import type { Discard, KeepingRecord, RecordedCompanion, Requested } from '../model/keeping/record.ts'
-import { identityKey, type Identity } from '../model/removal/identity.ts'
+import { identityKey, type Member } from '../model/removal/identity.ts'
 import { forUpdate, rowsIn } from './bulk.ts'
 import type { Selectable, Updateable } from 'kysely'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
@@ -80,7 +80,7 @@ export const updateAttempt = async (tx: Tx, id: AttemptId, values: Updateable<At
 }
 
 /** The columns for an identity that a provider returned. */
-export const identityColumns = (identity: Identity & { scope: ScopeId; facts: Record<string, string> }) => ({
+export const identityColumns = (identity: Member) => ({
   // The account in which it was really created. The backend's account may have changed since it was last read.
   scope: identity.scope,
   kind: identity.kind,
