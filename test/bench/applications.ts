@@ -51,7 +51,10 @@ export const applications = async (database: BenchDatabase, open: () => Promise<
       const repository = scratch.repository('repo')
       repository.commit(files)
       scratch.appSet(...names.map((name) => ({ name })))
-      const controller = await pruneController(scratch, store, { swarms: { '': fake.engine } })
+      const controller = await pruneController(scratch, store, {
+        swarms: { '': fake.engine },
+        logins: () => async () => ({ kind: 'none' }),
+      })
       for (let round = 0; round < 4; round++) await controller.later(180_000)
       const made = fake.objects('service').length
       if (made !== count * releasesEach * 2) throw new Error(`only ${made} services were deployed`)

@@ -15,7 +15,7 @@ const token = 'lhx_bench'
 const hourMs = 3_600_000
 
 const timesFor = async ({ target, name }: BenchDatabase, count: number): Promise<Row> => {
-  const provider = slowProvider(0)
+  const provider = Object.assign(slowProvider(0), { locations: ['local'] })
   const past = await openCrowd(target, provider)
   await fill(past, count, -1000)
   await past.drain(600_000)
@@ -31,7 +31,7 @@ const timesFor = async ({ target, name }: BenchDatabase, count: number): Promise
   const call = async (method, path) => {
     const payload = method === 'POST' ? {} : undefined
     const reply = await api.inject({ method, url: `/v1/${path}`, payload, headers: { authorization: `Bearer ${token}` } })
-    if (reply.statusCode !== 200) throw new Error(`${path}: ${reply.body}`)
+    if (reply.statusCode !== 200) throw new Error(`${String(path)}: ${String(reply.body)}`)
     return reply.json()
   }
   const timeOf = async (method, path) => {
