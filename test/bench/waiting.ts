@@ -8,7 +8,7 @@ import { openStore } from '../../src/store/open.ts'
 import { root } from '../support/engine.ts'
 import { advance } from '../support/stores.ts'
 import { sweepsAs } from '../support/sweep-settings.ts'
-import { fill, openCrowd, slowProvider, standUp } from './crowd.ts'
+import { fill, openCrowd, slowProvider } from './crowd.ts'
 import { median, rounds, type BenchDatabase, type Row } from './shared.ts'
 
 const token = 'lhx_bench'
@@ -18,9 +18,10 @@ const timesFor = async ({ target, name }: BenchDatabase, count: number): Promise
   const provider = Object.assign(slowProvider(0), { locations: ['local'] })
   const past = await openCrowd(target, provider)
   await fill(past, count, -1000)
+  const boxes = [...provider.boxes]
   await past.drain(600_000)
   // The deleted boxes turn up again.
-  await standUp(past)
+  for (const [id, box] of boxes) provider.boxes.set(id, box)
   await past.close()
   const store = await openStore(target)
   const sweepSettings = sweepsAs({ mode: 'approve', intervalMs: 24 * hourMs })
