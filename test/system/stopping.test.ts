@@ -1,4 +1,5 @@
 /** A real coordinator that gets SIGTERM during a call to an Engine. */
+import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
 import { openComputer } from '../modes/world.ts'
 import { request } from '../support/coordinator.ts'
@@ -7,7 +8,7 @@ import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 import { until } from '../support/until.ts'
 
 /** The proxy holds the first call that matches, until `release`. */
-const stopDuring = async (call, settings) => {
+const stopDuring = async (call, settings, stop = (coordinator) => coordinator.stop()) => {
   const engine = await dockerEngine()
   const proxy = await startDockerProxy(engine.host)
   onTestFinished(() => proxy.close())
@@ -17,9 +18,9 @@ const stopDuring = async (call, settings) => {
   proxy.before = (one) => (call.test(one) ? held.promise : undefined)
   const asked = request(coordinator, coordinator.token(), 'POST', '/v1/leases', {})
   await until(() => proxy.seen.some((one) => call.test(one)), 'the call arrives')
-  const stopped = coordinator.stop()
+  const stopped = stop(coordinator)
   expect((await asked).status).toBe(202)
-  return { stopped, release: held.resolve, sql }
+  return { stopped, release: held.resolve, sql, child: coordinator.process }
 }
 
 withDocker('a stopping coordinator', () => {
@@ -32,5 +33,30 @@ withDocker('a stopping coordinator', () => {
     const { stopped, release, sql } = await stopDuring(/\/containers\/[^/]+\/start/, '--set pull=never')
     release()
     expect([await stopped, sql('select outcome from attempts')]).toEqual([0, [{ outcome: 'bound' }]])
+  })
+
+  /** As under `npm start`. The pauses keep the kernel from merging the signals. */
+  const interruptRepeatedly = ({ process: child }) => {
+    for (let signal = 0; signal < 5; signal++) {
+      child.kill('SIGINT')
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30)
+    }
+    return once(child, 'exit')
+  }
+
+  it('records it too if one Ctrl-C arrives several times', async () => {
+    const { stopped, release, sql } = await stopDuring(/\/containers\/[^/]+\/start/, '--set pull=never', interruptRepeatedly)
+    release()
+    expect([await stopped, sql('select outcome from attempts')]).toEqual([[0, null], [{ outcome: 'bound' }]])
+  })
+
+  it('ends at once for a later Ctrl-C', async () => {
+    const { stopped, child } = await stopDuring(
+      /\/images\/create/,
+      '--set image=127.0.0.1:1/absent:1 --set pull=missing',
+      interruptRepeatedly,
+    )
+    await until(() => !child.kill('SIGINT'), 'it has ended')
+    expect(await stopped).toEqual([null, 'SIGINT'])
   })
 })

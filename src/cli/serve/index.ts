@@ -32,6 +32,8 @@ import { sweepsOff } from '../../model/settings/sweep.ts'
 
 const stopGraceMs = 10_000
 const exitAfterMs = 1000
+/** Under `npm start`, one Ctrl-C arrives twice: from the terminal and from npm. Only a later signal ends the process at once. */
+const repeatedSignalMs = 2000
 const stopSignals: NodeJS.Signals[] = ignoresHangUp ? ['SIGINT', 'SIGTERM'] : ['SIGINT', 'SIGTERM', 'SIGHUP']
 const dayMs = 86_400_000
 
@@ -122,7 +124,9 @@ const serveOnce = async (
   atEnd: AtEnd,
 ): Promise<End> => {
   const asked = Promise.withResolvers<NodeJS.Signals>()
-  for (const name of stopSignals) atEnd(() => process.removeListener(name, asked.resolve))
+  const stopListening = (): void => stopSignals.forEach((name) => process.removeListener(name, asked.resolve))
+  atEnd(stopListening)
+  void asked.promise.then(() => setTimeout(stopListening, repeatedSignalMs).unref())
   const receivers = await openReceivers(settings, process.env)
   const oidc = readOidc(settings, process.env)
   const data = settings.data.value
@@ -227,7 +231,7 @@ const serveOnce = async (
   if (tokenFile !== null)
     log.info({}, `first start: wrote the admin token to ${tokenFile}; this user's local commands read it automatically`)
   warnOfDirect(data, log)
-  for (const name of stopSignals) process.once(name, asked.resolve)
+  for (const name of stopSignals) process.on(name, asked.resolve)
   const restored = Promise.withResolvers<'restored'>()
   const watching = setInterval(() => {
     offerUrl(join(data, 'serve.url'), url)
