@@ -23,7 +23,7 @@ export const approve = async (client: Client, hash: string, reason: string): Pro
 
 export const approvedText = (plan: PlanView): string =>
   plan.project === noProject
-    ? `Approved ${counted(plan.removals.filter(isDeletedByPlan).length, 'removal')}. Deletion starts after the quarantine; resources that change before then are skipped.\nFollow progress: leasehold swarm status\n`
+    ? `Approved ${counted(plan.removals.filter(isDeletedByPlan).length, 'removal')}. Deletion starts after the grace period; resources that change before then are skipped.\nFollow progress: leasehold swarm status\n`
     : `Approved ${counted(plan.removals.filter(isDeletedByPlan).length, 'removal')} on backend ${plan.project}/${plan.backend} and requested a sweep. Resources that changed since planning are skipped.\nFollow progress: leasehold plans ${shortPlanId(plan.id)}\n`
 
 /**

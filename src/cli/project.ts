@@ -1,7 +1,8 @@
 /** `leasehold admin project create|list|update|delete`. */
-import { Option, type Command } from 'commander'
+import { InvalidArgumentError, Option, type Command } from 'commander'
 import { formatDuration } from '../lib/duration.ts'
 import { roundedText } from '../model/cost.ts'
+import { capSeconds } from '../model/lease/clocks.ts'
 import type { ProjectView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
@@ -14,6 +15,13 @@ const capText = ({ monthlyCap: cap }: ProjectView): string | null =>
 
 const maxTtlText = ({ maxTtlSeconds: max }: ProjectView): string | null => (max ? formatDuration(max * 1000) : null)
 const retainText = ({ allowRetain }: ProjectView): string => (allowRetain === false ? 'off' : 'on')
+
+const maxTtl = (text: string): number | 'none' => {
+  if (text === 'none') return text
+  const seconds = wholeSeconds(text)
+  if (seconds > capSeconds) throw new InvalidArgumentError('It must be at most 24h, or "none".')
+  return seconds
+}
 
 export const define = (command: Command, cli: Cli): void => {
   const create = command.command('create').summary('Create a project').description('Create a project.').argument('<name>')
@@ -56,9 +64,7 @@ export const define = (command: Command, cli: Cli): void => {
     .argument('<name>')
     .option('--monthly-cap <amount>', 'the most to spend in a UTC month, or "none"')
     .option('--currency <code>', 'currency of the cap, such as USD; costs in other currencies are not counted')
-    .option('--max-ttl <duration>', 'the longest TTL, including extensions, or "none"', (text) =>
-      text === 'none' ? text : wholeSeconds(text),
-    )
+    .option('--max-ttl <duration>', 'the longest TTL, including extensions: at most 24h, or "none"', maxTtl)
     .addOption(new Option('--allow-retain <on|off>', 'whether --keep and "stop --retain" are allowed').choices(['on', 'off']))
   withJson(withConnection(update))
   examples(

@@ -366,7 +366,7 @@ export const findingCodes = {
   'denied-kind': 'Permission to list a resource kind was denied, so its resources are unknown.',
   'counts-implausible':
     'A listing returned far fewer resources than expected and failed the inventory sanity check. Its results are not used.',
-  'plan-waiting': 'A deletion plan exceeds the limits and needs approval.',
+  'plan-waiting': 'A deletion plan needs approval.',
   'fleet-kept': 'Signs at the provider keep so many unleased boxes of a fleet that it no longer replaces them.',
   'fleet-held':
     'Consecutive boxes of a fleet ended without being leased. Only trial boxes are created until one works or the fleet is resumed.',

@@ -205,6 +205,7 @@ describe('the command line', () => {
     [['explain'], /missing required argument/],
     [['hold', 'add', 'x', '--type', 'moon', '--reason', 'r'], /--type must be one of/],
     [['admin', 'token', 'create', 'x', '--role', 'king'], /--role must be one of/],
+    [['admin', 'project', 'update', 'web', '--max-ttl', '72h'], /--max-ttl.*'72h'.*at most 24h/],
     [['run'], /no command/],
     [['run', '--reclaim', '--', 'true'], /requires --id/],
     [['run', '--id', 'x', '--ttl', '5m', '--', 'true'], /--ttl .*--id/],

@@ -3,8 +3,19 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { readSweepSettings } from '../../src/cli/settings/sweep-config.ts'
 import { readReviewGroups } from '../../src/engine/admin/health/review-groups.ts'
-import { addFreeze, addHold, approvePlan, dropPlan, getPlan, listPlans, makePlans, removeFreeze } from '../../src/engine/admin/index.ts'
+import {
+  addFreeze,
+  addHold,
+  approvePlan,
+  dropPlan,
+  getPlan,
+  listFindings,
+  listPlans,
+  makePlans,
+  removeFreeze,
+} from '../../src/engine/admin/index.ts'
 import { hostPolicy } from '../../src/engine/backends/host-policy.ts'
+import { explainKey } from '../../src/engine/explain/index.ts'
 import { drain } from '../support/drain.ts'
 import { root } from '../support/engine.ts'
 import { cliOn } from './cli.ts'
@@ -61,6 +72,8 @@ it.each(['report', 'approve'])(
     const other = await e.orphan()
     await e.sweep(2)
     expect(await readReviewGroups(e.context, root)).toMatchObject([{ code: 'plan-waiting', planID: plan.id }])
+    const [{ id: findingId }] = await listFindings(e.context, root, { code: ['plan-waiting'], state: 'open', limit: 1 })
+    expect((await explainKey(e.context, root, findingId, never)).heldBack).toMatchObject([{ what: "the plan's missing approval" }])
     await e.sweep(2)
     expect([e.exists(bound.machine), e.exists(other.machine), await e.texts(plan)]).toEqual([true, false, ['needs approval']])
     expect((await answer(e, bound.target, 'later')).join()).toContain(`only after plan ${plan.id.slice(0, 15)} is approved`)

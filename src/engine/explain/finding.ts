@@ -226,7 +226,7 @@ const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: reado
   const { verdict, next } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', next: [step('findings', 'review the finding')] }
   const text = `${row.message} (${findingCodes[row.code as FindingCode] ?? row.code})`
   const tree = conclusionNode({ verdict, reason: null, text }, row.last_seen_at, [...evidenceNodes(row), absenceNode(row), ...rest])
-  const limits = row.code === 'plan-waiting' ? [{ what: 'the per-sweep and daily deletion limits', until: null }] : []
+  const limits = row.code === 'plan-waiting' ? [{ what: "the plan's missing approval", until: null }] : []
   return explanationOf(row, { tree, heldBack: [...stops, ...limits], next, outlook: outlookOf(row, next, now), verdict, reason: null })
 }
 
