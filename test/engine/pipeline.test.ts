@@ -296,7 +296,7 @@ eachStore('a pipeline', (open, database) => {
     const pipeline = run(context, async (lock) => {
       seen.push(lock.id)
       await slow.promise
-      await apply(store, lock, lock.signal.aborted ? 'aborted' : 'done')
+      await apply(store, lock, lock.interrupt.aborted ? 'interrupted' : 'done')
     })
     await until(() => seen.length === 1, 'it works')
     let stopped = false
@@ -313,12 +313,12 @@ eachStore('a pipeline', (open, database) => {
     expect(seen).toEqual(['rm_1'])
   })
 
-  it('stop waits for a hanging row no longer than its timeout, and then aborts it', async () => {
+  it('stop waits for a hanging row no longer than its timeout, and then interrupts it', async () => {
     const store = await open()
     await withRows(store, 1)
     let signal
     const pipeline = run(await contextOn(store), (lock) => {
-      signal = lock.signal
+      signal = lock.interrupt
       return new Promise<void>(() => {})
     })
     await until(() => signal !== undefined, 'it hangs')

@@ -21,7 +21,7 @@ export const batch = 200
 /** The lock on a row in progress. `signal` aborts when the lock is lost, which prevents further provider calls (I3). */
 export interface RowLock extends Locked {
   signal: AbortSignal
-  /** The user has interrupted a direct command. It aborts only work that leaves nothing behind. */
+  /** The user has interrupted a direct command, or the pipeline has stopped. It aborts only work that leaves nothing behind. */
   interrupt?: AbortSignal | undefined
   /** Until when the lock is certainly valid, by the monotonic clock. Each renewal extends it. */
   validUntil?: number
@@ -67,7 +67,7 @@ export interface Pipeline {
    * @throws if processing a row threw
    */
   runDue(): Promise<boolean>
-  /** Takes no new rows, waits up to `ms` for those in progress, and aborts the rest. */
+  /** Takes no new rows, waits up to `ms` for those in progress, and interrupts the rest. */
   stop(ms: number): Promise<void>
 }
 
@@ -76,7 +76,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   const { store, log } = context
   // Expiry needs no provider, so every replica does it.
   const skipped = spec.table === 'leases' ? undefined : context.skipped
-  const inProgress = new Map<string, { lock: RowLock; abort: AbortController; done: Promise<void> }>()
+  const inProgress = new Map<string, { lock: RowLock; abort: AbortController; interrupt: AbortController; done: Promise<void> }>()
   let stopping = false
   let renewal: NodeJS.Timeout | undefined
   let loop: Promise<void> = Promise.resolve()
@@ -93,7 +93,8 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     // If this row is already in progress here, its earlier lock expired before renewal, so abort that worker.
     inProgress.get(row.id)?.abort.abort(new Error('the lock on this row was lost'))
     const abort = new AbortController()
-    const lock: RowLock = { ...row, signal: abort.signal, validUntil }
+    const interrupt = new AbortController()
+    const lock: RowLock = { ...row, signal: abort.signal, interrupt: interrupt.signal, validUntil }
     const done = process(lock)
       .catch((error: unknown) => {
         if (!(error instanceof WaitsForBudget) || spec.table === 'leases') throw error
@@ -108,7 +109,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
         if (inProgress.get(row.id)?.lock === lock) inProgress.delete(row.id)
         wake()
       })
-    inProgress.set(row.id, { lock, abort, done })
+    inProgress.set(row.id, { lock, abort, interrupt, done })
   }
 
   type Choose = (rowsOf: (limit: number, project?: string) => Promise<Locked[]>) => Promise<Locked[]>
@@ -269,7 +270,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
       await Promise.race([finished, late])
       clearTimeout(timer)
       clearInterval(renewal)
-      for (const { abort } of inProgress.values()) abort.abort(new Error('the coordinator has stopped'))
+      for (const { interrupt } of inProgress.values()) interrupt.abort()
     },
   }
 }
