@@ -76,13 +76,15 @@ export const Extend = ({ lease: shown }: { lease: LeaseView }): JSX.Element => {
   const room = most - lease.ttlSeconds
   const send = async (value: string, form: FormData): Promise<string | undefined> => {
     const extended = await extendOnce(id, Number(form.get('from')), Number(value), setChanged)
-    if (form.has('idle')) {
+    const raisesIdle = form.has('idle')
+    if (raisesIdle) {
       await call('POST', at`/leases/${id}/heartbeat`, { idleTimeoutSeconds: extended.ttlSeconds }).catch((error: unknown) => {
         throw new Error(`The TTL was extended, but the idle timeout was not: ${(error as ApiError).message}`)
       })
-      return undefined
     }
-    const endsEarlier = Date.parse(extended.expiresAt) < Date.parse(extended.createdAt) + extended.ttlSeconds * 1000
+    // The next extension may begin before the page has refreshed, and must not be taken for a retry of this one.
+    setChanged(extended)
+    const endsEarlier = !raisesIdle && Date.parse(extended.expiresAt) < Date.parse(extended.createdAt) + extended.ttlSeconds * 1000
     return endsEarlier ? `The TTL of ${slug} was extended. ${idleText(extended)}` : undefined
   }
   return (
