@@ -28,7 +28,6 @@ const projectOf = ([worker, include]: [Worker, string[]]): TestProjectInlineConf
     unstubEnvs: true,
     // Spawning a process costs time in proportion to the parent's memory, and the prune suites spawn git thousands of times.
     // The memory reducer would collect a worker's whole heap whenever a test waits.
-    // A shared worker's heap grows with its files, to about 1 GB by the end of the merge tier.
     execArgv: ['--max-semi-space-size=4', '--max-old-space-size=1792', '--no-memory-reducer'],
     // Node.js processes that tests start reuse compiled code instead of stripping types again.
     // The cloud SDKs would otherwise look for a metadata service.
