@@ -1,4 +1,4 @@
-/** The real executable and its watcher, on the fakes of Hetzner and Azure. */
+/** The real executable and its watcher, on the fakes of Hetzner and Azure, and on moto. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,6 +10,8 @@ import { listPids, processStat } from '../../src/lib/host.ts'
 import { openClaims } from '../../src/store/claims.ts'
 import { detachedRecord } from '../../src/store/detached.ts'
 import { boxAt } from '../cli/boxes/box.ts'
+import { otherAccountKey } from '../support/aws/proxy.ts'
+import { newAwsAccount, withAws } from '../support/aws/suite.ts'
 import { startAzure } from '../support/azure/server.ts'
 import { addBackend } from '../support/guest/cloud.ts'
 import { fakeProject, refusal } from '../support/hetzner/fake.ts'
@@ -27,9 +29,15 @@ const hourMs = 3_600_000
 const newToken = 'rotated'.padEnd(64, '0')
 const withToken = (HCLOUD_TOKEN) => ({ env: { HCLOUD_TOKEN } })
 
+const startAws = async () => {
+  const proxy = await newAwsAccount()
+  return Object.assign(proxy, { fake: {}, settings: { batchMilliseconds: 0, metadataUrl: proxy.url } })
+}
+const clouds = { hetzner: () => startHetzner(), azure: () => startAzure({ tls: true }), aws: startAws }
+
 const open = async (provider = 'hetzner', system = 'linux') => {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-watcher-')))
-  const cloud = provider === 'hetzner' ? await startHetzner() : await startAzure({ tls: true })
+  const cloud = await clouds[provider]()
   cloud.fake.groups?.add('leasehold-leases')
   const program = system === 'mac' ? imitateMac(join(root, 'mac'), executable) : executable
   const box = boxAt(root, null, { ...cloud.env, LEASEHOLD_DATA: root }, program)
@@ -211,6 +219,40 @@ it('is not replaced by a refused create, a look, a pass, the timer or a CI job',
   expect([cloud.fake.left(), owner()]).toEqual([[1, 1, 1], before])
   await cli(`heartbeat ${id}`)
   expect(owner()).not.toBe(before)
+})
+
+withAws('on moto, the watcher', () => {
+  const withKey = (AWS_ACCESS_KEY_ID) => ({ env: { AWS_ACCESS_KEY_ID } })
+  const running = (cloud) => [...cloud.instances.values()].filter(({ terminated }) => !terminated).length
+
+  it.runIf(tier === 'release')("gets a rotated key from a heartbeat, and not another account's from a refused create", slow, async () => {
+    const { cloud, cli, warmup, stayAwake, ends } = await open('aws')
+    const { id } = await warmup()
+    cloud.refuse(/./, 'AuthFailure', { status: 401, when: ({ accessKey }) => accessKey === 'dummy' })
+    expect(await cli(`heartbeat ${id}`, withKey('rotated'))).toMatchObject({ status: 0 })
+    expect((await cli('warmup', withKey(otherAccountKey))).status).not.toBe(0)
+    expect(running(cloud)).toBe(1)
+    stayAwake(hourMs)
+    await ends()
+    expect(running(cloud)).toBe(0)
+  })
+
+  it.runIf(tier === 'release').each(['a sleep', 'a reboot', 'a failure'])('rests after %s, and then deletes', slow, async (cause) => {
+    const { cloud, cli, warmup, pass, stayAwake, reboot, runsPass, ends } = await open('aws')
+    const { id } = await warmup()
+    if (cause === 'a reboot') await reboot()
+    pass(hourMs)
+    if (cause === 'a failure') {
+      const allow = cloud.refuse(/./, 'AuthFailure', { status: 401 })
+      expect(await runsPass()).toContain(id)
+      allow()
+    }
+    expect((await cli(`explain ${id}`)).err).toContain(`"leasehold stop ${id} --retain"`)
+    expect([await runsPass(), running(cloud)]).toEqual(['', 1])
+    stayAwake(10 * minuteMs)
+    await ends()
+    expect(running(cloud)).toBe(0)
+  })
 })
 
 it('inherits no descriptor, so the lock of a script ends with the script', slow, async () => {
