@@ -67,10 +67,7 @@ const filtered = (session: Session, filter: LeaseFilter) => {
   const report = filter.report === undefined ? null : leaseCondition(session.dialect, filter.report)
   const { search, before } = filter
   const pattern = `%${search?.toLowerCase().replace(/[!%_]/g, '!$&')}%`
-  // SQLite's `like` already ignores case, and `lower` would copy every text.
-  const matches = (text: string) => sql`${sql.raw(session.dialect === 'sqlite' ? text : `lower${text}`)} like ${pattern} escape '!'`
-  const hasName = matches("(id || ' ' || slug || ' ' || owner || ' ' || coalesce(owner_name, ''))")
-  const hasResource = sql`exists (select 1 from attempts a where a.instance_id = leases.instance_id and ${matches('(a.native_id)')})`
+  const hasResource = sql`exists (select 1 from attempts a where a.instance_id = leases.instance_id and lower(a.native_id) like ${pattern} escape '!')`
   return session.db
     .selectFrom('leases')
     .$if(filter.project !== null, (query) => query.where('project', '=', filter.project as string))
@@ -80,7 +77,11 @@ const filtered = (session: Session, filter: LeaseFilter) => {
     .$if(filter.provider !== null, (query) => query.where('provider', '=', filter.provider as string))
     .$if(filter.owner !== null, (query) => query.where('owner', '=', filter.owner as string))
     .$if(filter.reuseKey !== undefined, (query) => query.where('reuse_key', '=', filter.reuseKey as string))
-    .$if(search !== undefined, (query) => query.where(sql<boolean>`(${hasName} or ${hasResource})`))
+    .$if(search !== undefined, (query) =>
+      query.where(
+        sql<boolean>`(lower(id || ' ' || slug || ' ' || owner || ' ' || coalesce(owner_name, '')) like ${pattern} escape '!' or ${hasResource})`,
+      ),
+    )
     .$if(before !== undefined, (query) => query.where(sql<boolean>`(created_at, id) < (${before?.created_at}, ${before?.id})`))
     .$if(report !== null, (query) => query.where(report as NonNullable<typeof report>))
 }
