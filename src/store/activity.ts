@@ -1,5 +1,5 @@
 /** Counts by hour. `since` and each map's keys are the starts of hours. */
-import { sql } from 'kysely'
+import { sql, type RawBuilder } from 'kysely'
 import type { Session } from './store.ts'
 
 export const hourMs = 3_600_000
@@ -7,12 +7,15 @@ export const hourMs = 3_600_000
 /** The expression of the indexes `leases_hours` and `removals_hours`. */
 const hourOf = (column: string) => sql<number>`${sql.ref(column)} / ${sql.lit(hourMs)}`
 
+/** With a plain `project = ?`, SQLite would prefer the index of the project, and read each row. */
+export const isCountedFor = (project: string): RawBuilder<boolean> => sql`project || '' = ${project}`
+
 export const leasesByHour = async ({ db }: Session, project: string | null, since: number): Promise<Map<number, number>> => {
   const rows = await db
     .selectFrom('leases')
     .select([hourOf('created_at').as('hour'), db.fn.countAll().as('count')])
     .where(hourOf('created_at'), '>=', since / hourMs)
-    .$if(project !== null, (query) => query.where('project', '=', project as string))
+    .$if(project !== null, (query) => query.where(isCountedFor(project as string)))
     .groupBy('hour')
     .execute()
   return new Map(rows.map(({ hour, count }) => [Number(hour) * hourMs, Number(count)]))
@@ -31,7 +34,7 @@ export const deletionsByHour = async ({ db }: Session, project: string | null, s
     .select([hourOf('gone_at').as('hour'), db.fn.countAll().as('count'), db.fn.avg(took).as('mean'), db.fn.max(took).as('longest')])
     .where('gone_at', 'is not', null)
     .where(hourOf('gone_at'), '>=', since / hourMs)
-    .$if(project !== null, (query) => query.where('project', '=', project as string))
+    .$if(project !== null, (query) => query.where(isCountedFor(project as string)))
     .groupBy('hour')
     .execute()
   return new Map(

@@ -148,13 +148,14 @@ eachStore('a database with a long history', (open) => {
     expect(await slowQueries(w.store, reads)).toEqual([])
   })
 
-  it('is counted from indexes by status and the activity chart, and not read for a cloud id', async ({ skip }) => {
+  it.for([null, 'default'])('is counted from indexes, and not read for a cloud id, in project %s', async (project, { skip }) => {
     const { store, engine, ended } = await aged()
+    const actor = { ...root, project }
     skip(store.dialect === 'postgresql', 'PostgreSQL chooses by its statistics')
     const reads = async (): Promise<void> => {
-      await readStatus(engine.context, root, { version: 'test', expiryPaused: null })
-      await readActivity(engine.context, root, 24)
-      await explainKey(engine.context, root, ended.cloudID, new AbortController().signal)
+      await readStatus(engine.context, actor, { version: 'test', expiryPaused: null })
+      await readActivity(engine.context, actor, 24)
+      await explainKey(engine.context, actor, ended.cloudID, new AbortController().signal)
     }
     const indexes = ['leases_states', 'instances_states \\(state=', 'instances_states$', 'leases_hours', 'removals_hours']
     for (const index of indexes) expect(await slowQueries(store, reads, new RegExp(index, 'm')), index).not.toEqual([])

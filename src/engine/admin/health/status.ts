@@ -5,6 +5,7 @@ import { errorText } from '../../../lib/redact.ts'
 import { findingCodes } from '../../../model/codes.ts'
 import { needsManualReview } from '../../../model/reports/disposition.ts'
 import type { StatusView } from '../../../model/wire/index.ts'
+import { isCountedFor } from '../../../store/activity.ts'
 import type { QueueTable } from '../../../store/due.ts'
 import { countRemovals } from '../../../store/removal-tally.ts'
 import { shownReplicas } from '../../../store/replicas.ts'
@@ -25,7 +26,7 @@ import { countExpiredActive } from '../../../store/running.ts'
 
 /** `state <> ''` is the condition of the indexes `leases_states` and `instances_states`. */
 const countByState = async (session: Session, table: 'leases' | 'instances', project: string | null): Promise<Record<string, number>> => {
-  const mine = project === null ? sql`` : sql`and project = ${project}`
+  const mine = project === null ? sql`` : sql`and ${isCountedFor(project)}`
   const { rows } = await sql<{
     state: string
     n: number
