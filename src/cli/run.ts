@@ -78,10 +78,6 @@ export const define = (command: Command, cli: Cli): void => {
     'after',
     "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the lease, box or connection ended first, or an install, download, --watch or --sync-back failed;\n         also instead of 0, if another checkout or branch changed the box's files meanwhile\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
-  command.exitOverride((error) => {
-    if (error.code === 'commander.unknownOption') cli.say('put options for the command or job after "--", or see "leasehold run --help"')
-    throw error
-  })
   act(command, async (flags, ...words) => {
     const defaulted = await applyRepoFile(cli, 'run', await withEnvFiles(flags, cli), words).catch(ownFailure)
     cli.exitCode = await run(cli, defaulted, 'run')

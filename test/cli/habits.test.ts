@@ -19,8 +19,13 @@ it.each([
   ['run --idle-timeout=10m -- ls', 'with --idle'],
   ['run --rm -- ls', 'omit --rm'],
   ['list -n web', '--project'],
+  ['run --bail', 'after "--"'],
 ])('points from "%s" to %s', async (line, pointer) => {
   expect(await directWorld().run(line)).toMatchObject({ status: 2, out: '', err: expect.stringContaining(pointer) })
+})
+
+it('gives only the specific hint for an option of run', async () => {
+  expect((await directWorld().run('run --idle-timeout 5m -- ls')).err).not.toContain('after "--"')
 })
 
 it("warns before it leases a box for a command that has a live lease's name", async () => {

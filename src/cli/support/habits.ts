@@ -33,6 +33,7 @@ const options: readonly (readonly [command: RegExp, option: RegExp, advice: stri
   [/^(?:run|ssh)$/, /^--env-file\b/, 'read a .env file with --env-from FILE'],
   [/^list$/, /^-[aA]$/, 'include ended leases with --all'],
   [/./, /^(?:-n|--namespace)$/, 'leases are grouped by project, which --project selects'],
+  [/^run$/, /^-/, 'put options for the command or job after "--", or see "leasehold run --help"'],
 ]
 
 /** @param code of the parser's error */

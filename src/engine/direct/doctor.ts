@@ -42,7 +42,7 @@ const checkBackend = async ({ context }: DirectRuntime, place: DirectPlace): Pro
           name,
           level: 'error',
           message: `${backend}: ${redact(account.error)}`,
-          remedy: 'correct the credentials or the settings of the backend, then run doctor again',
+          remedy: "fix this error, usually in the backend's credentials or settings, then run doctor again",
         }
   const checks = await checkProvider(context, [{ ...place, project: defaultProject }])
   const changed = account.kind === 'known' ? await checkAccount(context, { ...place, project: defaultProject }) : []

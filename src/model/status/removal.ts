@@ -18,7 +18,7 @@ const results: Record<ReceiptRemovalView['verdict'], string> = {
   gone: 'Gone, but it is unknown whether a Leasehold call caused it.',
   'already-absent': 'Already gone before Leasehold requested a deletion.',
   called: 'Deletion was requested, but is not verified.',
-  'not-called': 'Not deleted: no deletion was requested from the provider.',
+  'not-called': 'Not deleted: no delete call was made.',
   unknown: 'Unknown: audit records are missing.',
 }
 
