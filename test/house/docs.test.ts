@@ -195,7 +195,7 @@ describe('messages, alerts and deployment files', () => {
 const budgets = {
   readme: { total: 750, page: 750 },
   guides: { total: 21_000, page: 1400 },
-  reference: { total: 37_500, page: 6000 },
+  reference: { total: 32_400, page: 4800 },
   contributors: { total: 5000, page: 1900 },
 }
 
