@@ -299,6 +299,7 @@ eachStore('a plan', (open) => {
       Array.from({ length: 5 }, () => ['closed', 'bea', null]),
     )
     expect((await rows())[0]?.closed_reason).toEqual(mentions(`plan ${id}`, 'the wrong cluster'))
+    expect(await refusal(approvePlan(w.engine.context, bea, id, 'after all'))).toMatch(/^plan_not_waiting: .*it is cancelled/)
     expect((await audit(w)).map((row) => (JSON.parse(row.body) as { action: string }).action)).toContain('drop-plan')
     await removeFreeze(w.engine.context, root, frozen.scope)
     const findings = () =>

@@ -125,7 +125,11 @@ it('lists each machine with the forecast that explain gives', async () => {
   await retain(e, kept.lease)
   const machines = await listMachines(e.engine.context, root, { sort: 'created', order: 'asc', limit: 9, offset: 0 })
   expect(machines).toHaveLength(3)
-  for (const one of machines) expect(one.forecast).toEqual(await forecast(e, one.subject.id))
+  for (const one of machines) {
+    const { summary, ...rest } = await forecast(e, one.subject.id)
+    // A list reads no provider, so it promises nothing about the disk.
+    expect(one.forecast).toEqual({ ...rest, summary: summary.map((line) => line.replace(' with its disk', '')) })
+  }
 })
 
 it('says that no sweep deletes an orphan once it gets a keep label during its quarantine', async () => {

@@ -39,6 +39,7 @@ it.each([
 ])('says that %s orphan is gone without a call, and keeps what it left as a finding', async (_name, makeOrphan) => {
   const { e, box, target, cli } = await reported({ cascade: 'keep' }, makeOrphan)
   expect((await forecast(e, target)).summary[0]).toContain(`destroyed, leaving disk ${box.member} in sim-a, at`)
+  expect((await forecast(e, target, { recordsOnly: true })).summary[0]).toMatch(/^Will be destroyed at /)
   expect((await cli.run(`receipt ${target}`)).out).not.toContain('is gone')
   await e.pass(120, 20)
   expect(e.exists(box.machine)).toBe(false)
@@ -103,6 +104,14 @@ it('says that a retained machine keeps running after its hold, and that an ended
   expect((await forecast(e, ended.lease.id, { afterLift: holds[1].id })).summary[0]).toBe('Will be deleted at once.')
 })
 
+it('refuses to answer for the lift of a hold that does not protect the subject', async () => {
+  const e = await simulated()
+  const [held, other] = [await e.box(short), await e.box(short)]
+  const afterLift = (await holdLease(e, held.lease)).id
+  for (const key of [held.lease.slug, held.machine]) expect((await forecast(e, key, { afterLift })).blocked).toBeNull()
+  await expect(forecast(e, other.lease.id, { afterLift })).rejects.toMatchObject({ code: 'bad_request' })
+})
+
 it('answers for a stop, also to a reader, with a hold and a keep label, and stops nothing', async () => {
   const e = await simulated()
   const box = await e.box(short)
@@ -143,4 +152,17 @@ it("shows a fleet's held lease as released and held, with its cost", async () =>
   await e.pass(1)
   const cli = await cliOn(e)
   expect((await cli.run('machines')).out).toMatch(new RegExp(`${lease.slug} +released, held .* 0\\.5000 USD`))
+})
+
+it("calls a fleet's box set aside, and not deleting, while a hold blocks its deletion", async () => {
+  const e = await simulated()
+  await createFleet(e.engine.context, root, { name: 'warm', backend: 'cloud', size: 1 })
+  await e.pass(3)
+  const { lease } = await createLease(e.engine.context, root, { fleet: 'warm' })
+  const hold = await holdLease(e, lease)
+  await releaseLease(e.engine.context, root, lease.id, { delete: true })
+  await e.pass(1)
+  const cli = await cliOn(e)
+  expect((await cli.run('fleet boxes warm')).out).toMatch(new RegExp(`set-aside +${lease.cloudID} .* deletion blocked by hold ${hold.id}`))
+  expect(JSON.parse((await cli.run('fleet list --json')).out)).toMatchObject([{ ending: 0, setAside: 1 }])
 })

@@ -15,6 +15,7 @@ import { isOpenRemoval } from '../../model/removal/state.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { ExplanationNodeView, ExplanationView } from '../../model/wire/index.ts'
 import { servicesOf } from '../../store/instances.ts'
+import { holdById } from '../../store/holds.ts'
 import type { Session } from '../../store/store.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
@@ -280,6 +281,11 @@ export const explainKey = async (
   signal: AbortSignal,
   options: ExplainOptions = {},
 ): Promise<ExplanationView> => {
-  const { explained, now } = await explainSubject(context, actor, key, signal, options)
+  const { explained, ref, now } = await explainSubject(context, actor, key, signal, options)
+  const { afterLift, recordsOnly } = options
+  const hold = afterLift && ref !== null && (await context.store.read((session) => holdById(session, afterLift)))
+  const before = hold && hold.target_id !== key && (await explainSubject(context, actor, key, signal, { recordsOnly }))
+  if (before && !before.explained.heldBack.some(({ holdId }) => holdId === afterLift))
+    throw new LeaseholdError('bad_request', `hold ${afterLift} does not protect "${key}"; "leasehold explain ${key}" lists its holds`)
   return explanationView(key, explained, now, options)
 }

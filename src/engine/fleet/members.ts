@@ -3,9 +3,11 @@ import { capRefusal } from '../../model/cost.ts'
 import { unsuccessfulCreates } from '../../model/fleet/failing.ts'
 import type { FleetFacts, MemberFacts } from '../../model/fleet/index.ts'
 import { madeFrom, replaceCauseOf, type ReplaceCause } from '../../model/fleet/replace.ts'
+import { isOpenRemoval } from '../../model/removal/state.ts'
 import type { Config } from '../../providers/contract.ts'
 import { attemptsOf } from '../../store/attempts.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
+import { rowsIn } from '../../store/bulk.ts'
 import { endedMembers, livingMembers, type FleetRow } from '../../store/fleets.ts'
 import { machineOf, type InstanceRow } from '../../store/instances.ts'
 import { findProject } from '../../store/projects.ts'
@@ -62,6 +64,15 @@ export const readFleetState = async (session: Session, fleet: FleetRow, now: num
   const project = await findProject(session, fleet.project)
   const atCap = project !== undefined && capRefusal(fleet.project, project, now) !== null
   return { facts: { ...fleetFacts(fleet), atCap }, living, blocked, members }
+}
+
+/** The state as users see it: a box whose deletion is blocked is set aside too. */
+export const readShownFleetState = async (session: Session, fleet: FleetRow, now: number): Promise<FleetState> => {
+  const state = await readFleetState(session, fleet, now)
+  const attemptIds = state.living.flatMap((row) => (row.state === 'terminating' ? (row.attempt_id ?? []) : []))
+  for (const row of await rowsIn(session, 'removals', 'attempt_id', attemptIds))
+    if (row.held_by !== null && isOpenRemoval(row.state)) state.blocked.set(row.instance_id, `deletion blocked by ${row.held_by}`)
+  return { ...state, members: state.members.map((one) => ({ ...one, aside: state.blocked.has(one.id) })) }
 }
 
 /** The provider's reason for the fleet's newest failed create; null once a later create has worked. */

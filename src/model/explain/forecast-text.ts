@@ -10,11 +10,12 @@ const capital = (text: string): string => text.charAt(0).toUpperCase() + text.sl
 
 const timer = "its backstop (the machine's own shutdown timer)"
 
-/** `sparesMembers`: part of the group, such as a saved disk, outlasts this end. */
+/** `sparesMembers`: part of the group, such as a saved disk, outlasts this end. `outlastsBackstop` is unknown without a provider read. */
 type WordedEnd = End & Pick<Forecast, 'isPreview' | 'outlastsBackstop'> & { sparesMembers: boolean }
 
-const ended = ({ action, sparesMembers, outlastsBackstop = [] }: WordedEnd): string => {
+const ended = ({ action, sparesMembers, outlastsBackstop }: WordedEnd): string => {
   if (action === 'stop') return 'stopped, keeping its files,'
+  if (outlastsBackstop === undefined) return 'destroyed'
   if (outlastsBackstop.length > 0) return `destroyed, leaving ${outlastsBackstop.join(' and ')},`
   return sparesMembers ? 'destroyed with any disk that is not saved' : 'destroyed with its disk'
 }
@@ -144,7 +145,7 @@ const endTexts = (end: WordedEnd, now: number): string[] => {
   }
   const [first, second] = new Set(blockedBy.filter(({ until }) => until === null).map((one) => blockText(one, end)))
   const isFinal = second === undefined && blockedBy.some(({ kind }) => kind === 'mode' || kind === 'approval')
-  const resumes = dueAt <= now && end.by !== 'sweep' && end.by !== 'cleanup' && end.by !== 'auto-cleanup' && end.by !== 'fleet'
+  const resumes = dueAt <= now && !['sweep', 'cleanup', 'auto-cleanup', 'fleet'].includes(end.by) && end.condition !== 'prune-waits'
   const after = second ? `it ${second}` : resumes ? 'deletion resumes' : `it ${own}`
   return isFinal ? [first ?? own] : [first ?? own, `After that, ${after}.`]
 }
@@ -224,8 +225,8 @@ export const filesText = (forecast: Forecast, contents: Contents): string | null
   const { ends, standing, remaining, machine, stays, isPreview, outlastsBackstop = [] } = forecast
   const [first] = ends
   const lasts = standing === 'kept' || standing === 'retained'
-  if ((!first && !lasts) || machine || remaining.length > 0 || first?.condition === 'machine-missing' || first?.by === 'host-release')
-    return null
+  if ((!first && !lasts) || machine || remaining.length > 0 || first?.condition === 'machine-missing') return null
+  if (first?.by === 'host-release' || first?.by === 'prune') return null
   if (contents === 'shared') return 'Its commands work in your own folder, and those files stay.'
   const subject = contents === 'services' ? "Its files and its services' data" : 'Its files'
   if (first?.condition === 'wipe-fails')

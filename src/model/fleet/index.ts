@@ -90,8 +90,8 @@ const isEnded = (member: MemberFacts): boolean => member.state === 'terminating'
 
 /** A box's state as users see it. */
 export const boxState = (member: MemberFacts, ttlSeconds: number, now: number): FleetBoxView['state'] => {
-  if (isEnded(member)) return 'deleting'
   if (member.aside) return 'set-aside'
+  if (isEnded(member)) return 'deleting'
   if (member.taken && !member.wiping) return 'leased'
   if (member.state === 'idle' && member.replace !== undefined) return member.replace === 'fleet-outdated' ? 'outdated' : 'replacing'
   return isReady(member, ttlSeconds, now) ? 'ready' : 'pending'

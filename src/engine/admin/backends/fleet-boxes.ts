@@ -11,7 +11,7 @@ import { lockInstances, updateInstance } from '../../../store/instances.ts'
 import type { Session } from '../../../store/store.ts'
 import { projectFor, requireFull, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { readFleetState, type FleetState } from '../../fleet/members.ts'
+import { readShownFleetState, type FleetState } from '../../fleet/members.ts'
 import { event, fleetTarget, instanceTarget } from '../../record.ts'
 import { lockedFleet } from './fleets.ts'
 
@@ -39,7 +39,7 @@ export const listFleetBoxes = async (context: EngineContext, actor: Actor, name:
   return context.store.read(async (session) => {
     const fleet = await fleetById(session, fleetId(project, name))
     if (!fleet) throw new LeaseholdError('not_found', `project "${project}" has no fleet "${name}"; see "leasehold fleet list"`)
-    return boxViews(session, await readFleetState(session, fleet, now), now)
+    return boxViews(session, await readShownFleetState(session, fleet, now), now)
   })
 }
 
@@ -68,7 +68,7 @@ export const replaceFleetBox = async (
   const result = await context.store.write(async (tx) => {
     const fleet = await lockedFleet(tx, project, name)
     if (fleet.deleted_at !== null) throw new LeaseholdError('not_found', `fleet "${name}" of project "${project}" was deleted`)
-    const state = await readFleetState(tx, fleet, tx.now)
+    const state = await readShownFleetState(tx, fleet, tx.now)
     const [box, other] = (await boxViews(tx, state, tx.now)).filter((one) => [one.name, one.instanceID, one.cloudID].includes(key))
     const listing = `see "leasehold fleet boxes ${name} --project ${project}"`
     if (!box) throw new LeaseholdError('not_found', `fleet "${name}" has no box "${key}"; ${listing}`)

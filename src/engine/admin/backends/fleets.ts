@@ -16,7 +16,7 @@ import { findProject } from '../../../store/projects.ts'
 import type { Session, Tx } from '../../../store/store.ts'
 import { projectFor, requireFull, requireOperator, type Actor } from '../../actor.ts'
 import { providerOf, type EngineContext } from '../../context.ts'
-import { readCreateError, readFleetState, recordMadeFrom } from '../../fleet/members.ts'
+import { readCreateError, readShownFleetState, recordMadeFrom } from '../../fleet/members.ts'
 import { chooseBackend, requireAllowed } from '../../provision/choose-backend.ts'
 import { requireKnown } from '../../reports/validate-filters.ts'
 import { event, fleetTarget, resolveAbout } from '../../record.ts'
@@ -47,7 +47,7 @@ const stateOf = (row: FleetRow): FleetView['state'] => {
 }
 
 const viewOf = async (session: Session, row: FleetRow, now: number): Promise<FleetView> => {
-  const { facts, members, blocked } = await readFleetState(session, row, now)
+  const { facts, members, blocked } = await readShownFleetState(session, row, now)
   const states = members.filter((one) => one.state !== 'terminated').map((one) => boxState(one, row.ttl_seconds, now))
   const count = (state: FleetBoxView['state']): number => states.filter((one) => one === state).length
   return {

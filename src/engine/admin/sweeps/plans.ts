@@ -32,7 +32,7 @@ import { isDeletedByPlan, planStatus } from '../../../model/status/plan.ts'
 import { orphanBackstops } from '../../explain/orphan-backstops.ts'
 import { deletesOrphans } from '../../../model/settings/sweep.ts'
 import { untouchedByPlan } from '../leases/removal-review.ts'
-import { entriesWithStatus, isOutdated } from './plan-status.ts'
+import { entriesWithStatus, isOutdated, type EntryWithStatus } from './plan-status.ts'
 
 const atOnce = 4
 /** Hex digits after `pl_`. A shorter prefix could match a plan that was not reviewed. */
@@ -188,8 +188,10 @@ export const getPlan = async (context: EngineContext, actor: Actor, key: string)
 }
 
 /** Why the actor cannot approve the plan, or null. */
-const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | null => {
-  if (row.state !== 'waiting') return `it is ${row.state}${row.approved_by === null ? '' : `, approved by ${row.approved_by}`}`
+const obstacle = (context: EngineContext, actor: Actor, row: PlanRow, entries: readonly EntryWithStatus[]): string | null => {
+  const statuses = entries.map(({ status }) => status)
+  const state = row.state === 'begun' ? planStatus(row.state, statuses).text : row.state
+  if (row.state !== 'waiting') return `it is ${state}${row.approved_by === null ? '' : `, approved by ${row.approved_by}`}`
   if (context.fourEyes && row.made_by === ownerOf(actor))
     return `${actor.name} created this plan, and fourEyes requires a different approver`
   // Prune has its own opt-ins, and plans only what they allow.
@@ -243,8 +245,8 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
     if (!row) throw planNotFound(key)
     const removals = (await entriesWithStatus(tx, context, row, tx.now)).entries.filter(({ status }) => status.code !== 'elsewhere')
     const nothingLeft = `nothing is left to approve: each entry is held or went in another way; see "leasehold plans ${shortPlanId(id)}"`
-    const why =
-      (await successorOf(tx, row)).warning ?? obstacle(context, actor, row) ?? (removals.some(isDeletedByPlan) ? null : nothingLeft)
+    const refusal = (await successorOf(tx, row)).warning ?? obstacle(context, actor, row, removals)
+    const why = refusal ?? (removals.some(isDeletedByPlan) ? null : nothingLeft)
     if (why !== null) throw new LeaseholdError('plan_not_waiting', `plan ${shortPlanId(id)}: ${why}`)
     await tx.db
       .updateTable('plans')
