@@ -42,6 +42,13 @@ browserSuite('daily work in the dashboard', () => {
     expect(page.url()).toContain((await bench.call('GET', '/v1/sweeps')).body.sweeps[0].id)
   })
 
+  it('says that a freeze postpones backstops', async () => {
+    const { pageOf, operator } = await start()
+    const page = await pageOf(operator, 'review')
+    await button(page, 'Freeze all deletions').click()
+    await page.getByRole('dialog').getByText('Backstops are postponed').waitFor()
+  })
+
   it('lets an operator scale, pause and resume a fleet, and no user', async () => {
     const { bench, pageOf, operator, member } = await start()
     await bench.call('POST', '/v1/fleets', { name: 'ci', size: 1 })
@@ -55,6 +62,27 @@ browserSuite('daily work in the dashboard', () => {
     expect(await button(denied, 'Resume').isDisabled()).toBe(true)
     await confirm(page, 'Resume')
     expect(await fleet()).toMatchObject({ size: 3, state: 'running' })
+  })
+
+  it("says why a fleet's box is set aside, and that currencies are ranked apart", async () => {
+    const { bench, pageOf, operator } = await start()
+    await bench.call('POST', '/v1/fleets', { name: 'ci', size: 0 })
+    const page = await pageOf(operator, '')
+    const amend = (path, change) =>
+      page.route(path, async (route) => {
+        const json = await (await route.fetch()).json()
+        change(json)
+        await route.fulfill({ json })
+      })
+    await amend('**/v1/fleets?*', ({ fleets }) => Object.assign(fleets[0], { setAside: 1, setAsideWhy: 'hold hd_1' }))
+    await amend('**/v1/costs', ({ costs }) => {
+      costs.running.perHour = ['EUR', 'USD'].map((currency) => ({ currency, amount: 9 }))
+    })
+    await page.evaluate(() => location.assign('#/fleets/default/ci'))
+    await page.getByText('1 box is set aside: hold hd_1').waitFor()
+    await page.evaluate(() => location.assign('#/machines'))
+    await page.getByText('Currencies are not converted').waitFor()
+    await page.unrouteAll({ behavior: 'ignoreErrors' })
   })
 
   it('says that a held machine keeps running, and still lists its lease after the stop', async () => {

@@ -199,6 +199,7 @@ browserSuite('the dashboard', () => {
     const held = await hold('resource', target)
     const { page, shows } = await signIn(`resources/${encodeURIComponent(target)}`)
     await shows('Will not be deleted until the block is lifted', 'release-held')
+    expect(await page.locator('main').innerText()).not.toMatch(/deletion resumes|with the box/)
     await stage.run('hold', 'remove', held.id)
     const waiting = async () =>
       (await list('plans?open=true')).find(({ provider, pending }) => provider === 'swarm' && pending.includes(target))
@@ -217,5 +218,24 @@ browserSuite('the dashboard', () => {
     await shows('it stays, and only prune with syncPolicy.pruneResources deletes it', 'undeclared')
     await page.getByRole('row', { name: /storefront_cache storefront .*undeclared/i }).waitFor()
     expect(await page.getByRole('button', { name: 'Apply' }).count()).toBe(0)
+  })
+
+  it('asks for no approval of a cancelled prune plan', slow, async () => {
+    const repository = makeRepository(join(stage.folder, 'shop'))
+    for (const names of [['storefront', 'news', 'wiki'], ['storefront']]) {
+      const releases = names.map((name) => ({ name, compose: ['storefront.yml'] }))
+      repository.commit({ 'releases.yaml': JSON.stringify({ releases }) })
+      await stage.run('swarm', 'apply', 'shop')
+    }
+    await until(async () => (await list('prune/status')).sweeps[0].plan !== null, 'the prune has a plan')
+    const before = await stage.ask('/v1/prune/status')
+    const cancelled = await stage.ask(`/v1/plans/${before.status.sweeps[0].plan.id}/drop`, { reason: 'not these' })
+    const { page, shows } = await signIn()
+    // The next prune sweep may save the plan again at any time.
+    await page.route('**/v1/prune/status', (route) => route.fulfill({ json: before }))
+    await page.route('**/v1/plans/pl_*', (route) => route.fulfill({ json: cancelled }))
+    await visit(page, 'applications')
+    await shows('by admin: not these', 'prune-cancelled')
+    await expect.poll(() => page.getByText('needs approval').count()).toBe(0)
   })
 })

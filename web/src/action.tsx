@@ -177,7 +177,7 @@ export const Freeze = ({ scope, name }: { scope?: string; name?: string }): JSX.
     <Action
       label={scope ? 'Freeze deletions here' : 'Freeze all deletions'}
       role="operator"
-      effect={`Leasehold deletes no machine${scope ? ` of backend ${name}, or of any other backend in account ${scope},` : ''} until the freeze is lifted, even if its lease ends. A cloud's own backstop still applies.`}
+      effect={`Leasehold deletes no machine${scope ? ` of backend ${name}, or of any other backend in account ${scope},` : ''} until the freeze is lifted, even if its lease ends. Backstops are postponed, but can fire after a day without a coordinator.`}
       send={async (reason) => (await call<{ freeze: FreezeView }>('POST', '/freezes', { scope, reason })).freeze.warning}
     />
   )

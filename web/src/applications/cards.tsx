@@ -1,6 +1,6 @@
 /** An application's services, its recent commits, and what waits to be pruned. */
 import type { JSX } from 'preact'
-import type { PruneSweepView } from '../../../src/model/wire/prune.ts'
+import type { PruneItemView, PruneSweepView } from '../../../src/model/wire/prune.ts'
 import type { ApplicationView, HistoryView } from '../../../src/model/wire/swarm.ts'
 import { ruleTexts } from '../../../src/model/swarm/rules.ts'
 import type { HoldView, PlanView } from '../../../src/model/wire/index.ts'
@@ -8,7 +8,7 @@ import { AddHold, LiftHold } from '../action.tsx'
 import { at, useData, withQuery } from '../api.ts'
 import { sentence } from '../format.ts'
 import { link, releaseKey } from '../route.ts'
-import { Badge, Card, Empty, Load, Notice, Status, Table, Time } from '../ui.tsx'
+import { Badge, Card, Empty, Load, Notice, Status, StatusCell, Table, Time } from '../ui.tsx'
 
 type ServiceRow = Partial<Omit<ApplicationView['rollout']['services'][number], 'state'>> & { state: string }
 
@@ -94,6 +94,18 @@ const PlanNotice = ({ id }: { id: string }): JSX.Element => (
   </Notice>
 )
 
+/** The sweep's own text asks for an approval, even after its plan was approved or cancelled. */
+const Why = ({ item: { rule, why, target }, planId }: { item: PruneItemView; planId: string | undefined }): JSX.Element => {
+  const plan = useData<{ plan: PlanView }>(planId ? at`/plans/${planId}` : null).data?.plan
+  const entry = plan?.state === 'waiting' ? undefined : plan?.removals.find((removal) => removal.target === target)
+  return (
+    <>
+      {rule && `${sentence(ruleTexts[rule])}. `}
+      {entry?.status ? <StatusCell status={entry.status} /> : sentence(why)}
+    </>
+  )
+}
+
 const Waiting = ({ sweeps, of }: { sweeps: PruneSweepView[]; of: ApplicationView | undefined }): JSX.Element => {
   const itemsOf = ({ items }: PruneSweepView): PruneSweepView['items'] =>
     items.filter(({ application, stage }) => (!of || application === of.name) && stage !== 'gone' && stage !== 'withdrawn')
@@ -115,7 +127,7 @@ const Waiting = ({ sweeps, of }: { sweeps: PruneSweepView[]; of: ApplicationView
               ...volumes.map((name) => `volume ${name}, with its data`),
             ].map((text) => <p>{text}</p>),
           State: ({ stage }) => <Badge text={stage} />,
-          Why: ({ rule, why }) => `${rule ? `${sentence(ruleTexts[rule])}. ` : ''}${sentence(why)}`,
+          Why: (item) => <Why item={item} planId={own.find(({ items }) => items.includes(item))?.plan?.id} />,
           'Next step': ({ nextAt }) => <Time at={nextAt} />,
           Hold: ({ target }) => <ReleaseHold target={releaseKey(target)} />,
         }}

@@ -87,9 +87,11 @@ export const Fleet = ({ project, name }: { project: string; name: string }): JSX
     {({ fleets }) => {
       const fleet = fleets.find((one) => one.name === name)
       if (!fleet) return <NotFound what="fleet" />
+      const setAside =
+        fleet.setAsideWhy && `${fleet.setAside === 1 ? '1 box is' : `${fleet.setAside} boxes are`} set aside: ${fleet.setAsideWhy}`
       return (
         <Page title={name} badge={fleet.state} back={back} actions={<FleetActions fleet={fleet} />}>
-          {[fleet.createError && `last error: ${fleet.createError}`, fleet.heldWhy, fleet.setAsideWhy].map(
+          {[fleet.createError && `last error: ${fleet.createError}`, fleet.heldWhy, setAside].map(
             (text) => text && <Notice tone="warn">{sentence(text)}</Notice>,
           )}
           <Card title="Details">

@@ -61,6 +61,7 @@ export const Machines = (): JSX.Element => {
   const running = isFiltered ? loaded.data?.total : all
   const cost = running?.perHour.length ? `${totalText(running)} an hour` : ''
   const lead = running && [`${count(running.count, 'machine')} running`, cost, unknownText(running, 'machine')].filter(Boolean).join(', ')
+  const apart = sort === 'cost' && running && running.perHour.length > 1 ? '. Currencies are not converted, so each is ranked apart.' : ''
   const column = Object.keys(sorts).find((name) => sorts[name] === sort) ?? ''
   const sorted = { columns: Object.keys(sorts), order: { column, descending: order === 'desc' }, change }
   const hasMore = loaded.data?.machines[pageSize] !== undefined
@@ -73,7 +74,7 @@ export const Machines = (): JSX.Element => {
       <Empty command="leasehold warmup --ttl 1h">No recorded machine is running.</Empty>
     )
   return (
-    <Page title="Machines" lead={lead}>
+    <Page title="Machines" lead={lead && lead + apart}>
       {loaded.data?.warnings?.map((text) => (
         <Notice tone="warn">{sentence(text)}</Notice>
       ))}
