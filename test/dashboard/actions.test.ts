@@ -54,6 +54,23 @@ browserSuite('the dashboard', () => {
     expect([ttlSeconds, (Date.parse(expiresAt) - Date.parse(lease.createdAt)) / 1000]).toEqual([9000, 9000])
   })
 
+  it('extends again before the page has refreshed', async () => {
+    const { bench, page, go, leaseOf } = await start()
+    const { lease } = await bench.lease()
+    await go(`leases/${lease.id}`)
+    await page.getByText('1 h 30 min from creation').waitFor()
+    const refreshed = Promise.withResolvers()
+    await page.route(`**/v1/leases/${lease.id}`, (route) => refreshed.promise.then(() => route.continue()))
+    await extend(page)
+    await page.route('**/extend', async (route) => {
+      // The second request is already made, and a refused one must be able to read the lease.
+      refreshed.resolve()
+      await route.continue()
+    })
+    await extend(page)
+    expect((await leaseOf(lease.id)).ttlSeconds).toBe(lease.ttlSeconds + 2 * 3600)
+  })
+
   it('warns of the idle timeout only if it ends the lease earlier, and only on the page of that lease', async () => {
     const { bench, page, go } = await start()
     const notice = page.getByText(/idle timeout still ends the lease earlier/)
