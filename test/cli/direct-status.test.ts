@@ -146,5 +146,7 @@ it('prints an expired lease as expired in every command, and keeps its state in 
   expect((await world.run('status old')).out).toMatch(/^state +expired$/m)
   expect((await world.run('status')).out).toMatch(/^leases +1 active, 1 expired$/m)
   expect((await world.run('explain old')).out).toContain('The lease has expired')
+  expect((await world.run('explain old --verbose')).out).toMatch(/\(old\) of .* is expired$/m)
+  expect((await world.run('explain live --verbose')).out).toMatch(/\(live\) of .* is active$/m)
   expect(await world.json('status old')).toMatchObject({ state: 'active', status: { code: 'expired' } })
 })

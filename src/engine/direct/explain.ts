@@ -13,6 +13,7 @@ import { keepsFiles } from '../../model/lease/stopped.ts'
 import type { ExplanationView } from '../../model/wire/index.ts'
 import { providerOf } from '../context.ts'
 import { explainSubject, explanationView } from '../explain/index.ts'
+import { leaseNode } from '../explain/owner-tree.ts'
 import { conclusionNode } from '../explain/types.ts'
 import { leaseFacts } from '../facts.ts'
 import { readStopped } from '../leases/stopped.ts'
@@ -106,6 +107,7 @@ export const explainDirect = async (runtime: DirectRuntime, key: string, graceMs
     return explanationView(key, explained, now)
   const heldBack = explained.heldBack.filter(({ kind }) => kind !== undefined && kind !== 'mode')
   const hasExpired = explained.reason === 'tracked.bound' && record.lease.keep === 0 && record.lease.expires_at <= now
-  const tree = hasExpired ? conclusionNode({ ...explained, text: 'The lease has expired.' }, now, explained.tree.children) : explained.tree
+  const evidence = explained.tree.children.map((one) => (one.source === 'lease' ? leaseNode(record.lease, 'expired') : one))
+  const tree = hasExpired ? conclusionNode({ ...explained, text: 'The lease has expired.' }, now, evidence) : explained.tree
   return explanationView(key, { ...explained, tree, heldBack, outlook: await outlookOf(runtime, record, outlook, graceMs, now) }, now)
 }

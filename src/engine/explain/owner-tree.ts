@@ -15,9 +15,9 @@ import { node } from './types.ts'
 
 export const endOfLife = (lease: LeaseRow): number => hardEnd({ createdAt: lease.created_at, ttlSeconds: lease.ttl_seconds })
 
-export const leaseNode = (lease: LeaseRow): ExplanationNode => {
+export const leaseNode = (lease: LeaseRow, shownState = lease.state): ExplanationNode => {
   const live = isLive(lease.state)
-  return node('lease', lease.updated_at, `lease ${lease.id} (${lease.slug}) of ${lease.owner_name ?? lease.owner} is ${lease.state}`, [
+  return node('lease', lease.updated_at, `lease ${lease.id} (${lease.slug}) of ${lease.owner_name ?? lease.owner} is ${shownState}`, [
     node('lease', lease.created_at, 'Created'),
     node('lease', lease.last_touched_at, `Last heartbeat; idle timeout is ${briefDuration(lease.idle_seconds * 1000)}`),
     live ? node('lease', lease.expires_at, 'Expires unless renewed') : null,
