@@ -31,6 +31,8 @@ export interface Watcher {
   readRest(nowMs: number): Rest
   writeRest(rest: Rest): void
   wakeAt(ms: number): void
+  /** Runs a pass that is due without waiting for the shell's next tick. */
+  wakeNow(): void
   /** Makes it exit, and deletes its folder. */
   retire(): void
 }
@@ -62,12 +64,7 @@ export const watcherOf = (data: string, backend: string): Watcher => {
       throw error
     }
   }
-  /** @param disown makes the file `owner` stop naming the present watcher */
-  const dismiss = (disown: () => void): void => {
-    const path = pipeOf(read('owner'))
-    const pipe = openLivePipe()
-    disown()
-    rmSync(path, { force: true })
+  const wakeAndClose = (pipe: number | null): void => {
     if (pipe === null) return
     try {
       writeSync(pipe, '\n')
@@ -75,6 +72,14 @@ export const watcherOf = (data: string, backend: string): Watcher => {
       // It has just exited, or has unread lines that wake it anyway.
     }
     closeSync(pipe)
+  }
+  /** @param disown makes the file `owner` stop naming the present watcher */
+  const dismiss = (disown: () => void): void => {
+    const path = pipeOf(read('owner'))
+    const pipe = openLivePipe()
+    disown()
+    rmSync(path, { force: true })
+    wakeAndClose(pipe)
   }
   return {
     passFile,
@@ -105,6 +110,7 @@ export const watcherOf = (data: string, backend: string): Watcher => {
       write('passed-at', passedAt)
     },
     wakeAt: (ms) => write('due', Math.ceil(ms / 1000)),
+    wakeNow: () => wakeAndClose(openLivePipe()),
     retire: () => dismiss(() => rmSync(folder, { recursive: true, force: true, maxRetries: 3 })),
   }
 }

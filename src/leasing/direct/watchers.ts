@@ -76,6 +76,10 @@ export const createWatching = (caller: Caller, settings: Settings, launch: () =>
     } else if (mayStart && (hasWritten || reached.has(backend) || !watcher.isAlive())) {
       watcher.writeRest(afterRestart(rest, machines, now))
       watcher.start(launch())
+      if (hasWritten || reached.has(backend) || !isRunning(watcher.readRest(now))) return
+      // A look replaces only a failed watcher, so untried credentials must fail before the owner's next command.
+      watcher.wakeAt(0)
+      watcher.wakeNow()
     }
   }
 
