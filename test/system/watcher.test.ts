@@ -1,104 +1,23 @@
-/** The real executable and its watcher, on the fakes of Hetzner and Azure, and on moto. */
+/** The real executable and its watcher, mostly on the Hetzner fake. `watcher-clouds.test.ts` has the cases that run on every cloud. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { DatabaseSync } from 'node:sqlite'
 import { expect, it, onTestFinished } from 'vitest'
 import { bootedAt, watcherOf } from '../../src/leasing/direct/watcher.ts'
-import { listPids, processStat } from '../../src/lib/host.ts'
-import { openClaims } from '../../src/store/claims.ts'
+import { processStat } from '../../src/lib/host.ts'
 import { detachedRecord } from '../../src/store/detached.ts'
-import { boxAt } from '../cli/boxes/box.ts'
-import { otherAccountKey } from '../support/aws/proxy.ts'
-import { newAwsAccount, withAws } from '../support/aws/suite.ts'
-import { startAzure } from '../support/azure/server.ts'
-import { addBackend } from '../support/guest/cloud.ts'
 import { fakeProject, refusal } from '../support/hetzner/fake.ts'
-import { isCreate, startHetzner, token } from '../support/hetzner/server.ts'
-import { removeFolder } from '../support/remove-folder.ts'
+import { isCreate, token } from '../support/hetzner/server.ts'
 import { tier } from '../support/tiers.ts'
-import { patience, until } from '../support/until.ts'
-import { wakeWatcher, watcherFolder } from '../support/watcher.ts'
+import { until } from '../support/until.ts'
+import { wakeWatcher } from '../support/watcher.ts'
 import { executable } from '../support/coordinator.ts'
 import { imitateMac } from './mac.ts'
+import { hourMs, minuteMs, open, slow } from './watcher-world.ts'
 
-const slow = { timeout: 180_000 * patience }
-const minuteMs = 60_000
-const hourMs = 3_600_000
 const newToken = 'rotated'.padEnd(64, '0')
 const withToken = (HCLOUD_TOKEN) => ({ env: { HCLOUD_TOKEN } })
-
-const startAws = async () => {
-  const proxy = await newAwsAccount()
-  return Object.assign(proxy, { fake: {}, settings: { batchMilliseconds: 0, metadataUrl: proxy.url } })
-}
-const clouds = { hetzner: () => startHetzner(), azure: () => startAzure({ tls: true }), aws: startAws }
-
-const open = async (provider = 'hetzner', system = 'linux') => {
-  const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-watcher-')))
-  const cloud = await clouds[provider]()
-  cloud.fake.groups?.add('leasehold-leases')
-  const program = system === 'mac' ? imitateMac(join(root, 'mac'), executable) : executable
-  const box = boxAt(root, null, { ...cloud.env, LEASEHOLD_DATA: root }, program)
-  const folder = watcherFolder(root, provider)
-  const shells = () => listPids().filter((pid) => commandLine(pid).includes(`leasehold-watcher\0${folder}\0`))
-  onTestFinished(async () => {
-    watcherOf(root, provider).retire()
-    await until(() => shells().length === 0, 'the watcher exits')
-    await cloud.stop()
-    removeFolder(root)
-  })
-  const cli = (line, options?) => box.cli(line.split(' '), options)
-  expect(await box.cli([...addBackend(provider, { ...cloud.settings, visibilitySeconds: 0 }), '--default'])).toMatchObject({ status: 0 })
-  const warmup = async (flags = '', options?) => JSON.parse((await cli(`warmup --json ${flags}`.trim(), options)).out)
-  /** Only the data folder's clock moves. The watcher then wakes as it would after a sleep. */
-  const pass = (ms) => {
-    using database = new DatabaseSync(join(root, 'direct/leasehold.db'), { timeout: 10_000 })
-    database.exec(`update clock set offset_ms = offset_ms + ${ms}`)
-  }
-  const wake = () => {
-    try {
-      writeFileSync(join(folder, 'due'), '0\n')
-    } catch {
-      // The watcher has retired.
-    }
-    return wakeWatcher(root, provider)
-  }
-  const claims = openClaims(root)
-  const lastPass = () => (existsSync(join(folder, 'last-pass')) ? readFileSync(join(folder, 'last-pass'), 'utf8') : null)
-  const isPass = (line) => line.includes(`${root}\0--watch\0`) && !line.includes('leasehold-watcher')
-  const runsPass = async () => {
-    // A pass sets its next time as it exits, which would undo the wake.
-    await until(() => !listPids().map(commandLine).some(isPass), 'the previous pass has exited')
-    rmSync(join(folder, 'last-pass'), { force: true })
-    wake()
-    return (await until(() => lastPass() !== null && [lastPass()], 'a pass ends', 60_000))[0]
-  }
-  /** The computer stays awake, and its watcher is punctual. */
-  const stayAwake = (ms) => {
-    pass(ms)
-    const watcher = watcherOf(root, provider)
-    using database = new DatabaseSync(join(root, 'direct/leasehold.db'), { timeout: 10_000 })
-    const now = Date.now() + database.prepare('select offset_ms from clock').get().offset_ms
-    watcher.writeRest({ until: watcher.readRest(now).until, passedAt: now - 1 })
-  }
-  const ends = () => until(() => wake() === 'gone' && shells().length === 0, 'the watcher has nothing left', 120_000)
-  const owner = () => readFileSync(join(folder, 'owner'), 'utf8')
-  const reboot = async () => {
-    for (const pid of shells()) process.kill(pid, 'SIGKILL')
-    await until(() => wakeWatcher(root, provider) === 'dead', 'the watcher is dead')
-  }
-  return { root, cloud, box, cli, warmup, pass, stayAwake, owner, claims, folder, shells, runsPass, ends, reboot }
-}
-
-const commandLine = (pid) => {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8')
-  } catch {
-    return ''
-  }
-}
 
 it('deletes a forgotten server with its parts, and leaves a kept one, a held one and one with results', slow, async () => {
   const { cloud, cli, warmup, stayAwake, claims, runsPass, ends, root } = await open()
@@ -117,7 +36,7 @@ it('deletes a forgotten server with its parts, and leaves a kept one, a held one
 })
 
 it.runIf(tier === 'release')('deletes a forgotten server on an imitated Mac', slow, async () => {
-  const { cloud, warmup, stayAwake, ends } = await open('hetzner', 'mac')
+  const { cloud, warmup, stayAwake, ends } = await open('hetzner', (root) => imitateMac(join(root, 'mac'), executable))
   await warmup()
   expect(cloud.fake.left()).toEqual([1, 1, 1])
   stayAwake(hourMs)
@@ -219,40 +138,6 @@ it('is not replaced by a refused create, a look, a pass, the timer or a CI job',
   expect([cloud.fake.left(), owner()]).toEqual([[1, 1, 1], before])
   await cli(`heartbeat ${id}`)
   expect(owner()).not.toBe(before)
-})
-
-withAws('on moto, the watcher', () => {
-  const withKey = (AWS_ACCESS_KEY_ID) => ({ env: { AWS_ACCESS_KEY_ID } })
-  const running = (cloud) => [...cloud.instances.values()].filter(({ terminated }) => !terminated).length
-
-  it.runIf(tier === 'release')("gets a rotated key from a heartbeat, and not another account's from a refused create", slow, async () => {
-    const { cloud, cli, warmup, stayAwake, ends } = await open('aws')
-    const { id } = await warmup()
-    cloud.refuse(/./, 'AuthFailure', { status: 401, when: ({ accessKey }) => accessKey === 'dummy' })
-    expect(await cli(`heartbeat ${id}`, withKey('rotated'))).toMatchObject({ status: 0 })
-    expect((await cli('warmup', withKey(otherAccountKey))).status).not.toBe(0)
-    expect(running(cloud)).toBe(1)
-    stayAwake(hourMs)
-    await ends()
-    expect(running(cloud)).toBe(0)
-  })
-
-  it.runIf(tier === 'release').each(['a sleep', 'a reboot', 'a failure'])('rests after %s, and then deletes', slow, async (cause) => {
-    const { cloud, cli, warmup, pass, stayAwake, reboot, runsPass, ends } = await open('aws')
-    const { id } = await warmup()
-    if (cause === 'a reboot') await reboot()
-    pass(hourMs)
-    if (cause === 'a failure') {
-      const allow = cloud.refuse(/./, 'AuthFailure', { status: 401 })
-      expect(await runsPass()).toContain(id)
-      allow()
-    }
-    expect((await cli(`explain ${id}`)).err).toContain(`"leasehold stop ${id} --retain"`)
-    expect([await runsPass(), running(cloud)]).toEqual(['', 1])
-    stayAwake(10 * minuteMs)
-    await ends()
-    expect(running(cloud)).toBe(0)
-  })
 })
 
 it('inherits no descriptor, so the lock of a script ends with the script', slow, async () => {

@@ -11,11 +11,13 @@ import { fakeArm, refusal, subscription } from './fake.ts'
 
 export const accessToken = 'dummy-access-token'
 export const clientSecret = 'dummy-client-secret'
+/** Of a principal with the role Reader. */
+export const readerToken = 'dummy-reader-token'
 export const dummyToken = async () => ({ token: accessToken, expiresOnTimestamp: Date.now() + 3_600_000 })
 
 const issued = { status: 200, body: { token_type: 'Bearer', access_token: accessToken, expires_in: 3600, expires_on: '4000000000' } }
 
-const signIn = (url, form) => {
+const signIn = (url, form, secrets) => {
   if (url.pathname.endsWith('/openid-configuration')) {
     const base = `${url.origin}/tenant/oauth2/v2.0`
     return {
@@ -25,7 +27,8 @@ const signIn = (url, form) => {
   }
   const wrong = { error: 'invalid_client', error_description: 'AADSTS7000215: Invalid client secret provided.' }
   const given = new URLSearchParams(form)
-  return given.get('client_secret') === clientSecret || given.get('client_assertion') ? issued : { status: 401, body: wrong }
+  const token = given.get('client_assertion') ? accessToken : secrets.get(given.get('client_secret'))
+  return token ? { status: 200, body: { ...issued.body, access_token: token } } : { status: 401, body: wrong }
 }
 
 /** `/metadata/...` is the metadata service of `azure.guestVm`. */
@@ -49,10 +52,13 @@ export const startAzure = async ({ tls = false } = {}) => {
     const { method, headers } = request
     const sent = await text(request).catch(() => '')
     const respond = async () => {
-      if (url.pathname.startsWith('/tenant/')) return signIn(url, sent)
+      if (url.pathname.startsWith('/tenant/')) return signIn(url, sent, azure.secrets)
       if (url.pathname === '/managed-identity') return headers['x-identity-header'] === 'dummy' ? issued : { status: 401 }
       if (url.pathname.startsWith('/metadata/')) return metadata(azure.guestVm, url, headers)
-      if (headers.authorization !== `Bearer ${accessToken}`) return refusal(401, 'InvalidAuthenticationToken', 'The token is not valid.')
+      const isReader = headers.authorization === `Bearer ${readerToken}`
+      if (isReader && method !== 'GET') return refusal(403, 'AuthorizationFailed')
+      if (!isReader && headers.authorization !== `Bearer ${accessToken}`)
+        return refusal(401, 'InvalidAuthenticationToken', 'The token is not valid.')
       const parsed = () => (sent ? JSON.parse(sent) : undefined)
       const call = {
         method,
@@ -96,6 +102,8 @@ export const startAzure = async ({ tls = false } = {}) => {
     tlsUrl,
     cert,
     guestVm: undefined,
+    /** The access token that each client secret gets. */
+    secrets: new Map([[clientSecret, accessToken]]),
     useNewAccount: () => fake.useNewAccount(),
     peakMachines: () => fake.peakMachines,
     settings: { endpoint: url, metadataUrl: url, visibilitySeconds: 0, pollMilliseconds: 8 },
