@@ -6,7 +6,7 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
-import { readObstacles } from '../../store/obstacles.ts'
+import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { resolveLease } from './name.ts'
@@ -73,7 +73,16 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
       return answer
     })
   }
-  const heartbeat = coalesce(run, { largest: 128, concurrent: 2, gatherMs: 2 })
+  const currentObstacles = async (): Promise<Obstacles> => {
+    const now = await store.now()
+    return store.read((session) => readObstacles(session, now))
+  }
+  /** The holds are read beside the write, so that a batch waits for the database once. */
+  const runBatch = async (heartbeats: Heartbeat[]): Promise<{ answer: HeartbeatResult; obstacles: Obstacles }[]> => {
+    const [answers, obstacles] = await Promise.all([run(heartbeats), currentObstacles()])
+    return answers.map((answer) => ({ answer, obstacles }))
+  }
+  const heartbeat = coalesce(runBatch, { largest: 128, concurrent: 2, gatherMs: 2 })
   const readRecords = coalesce(
     (instanceIds: string[]) =>
       store.read(async (session): Promise<InstanceRecords[]> => {
@@ -90,18 +99,11 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
     if (lease.state === 'active') remember(lease, read)
     return read
   }
-  const obstaclesAt = coalesce(
-    async (times: number[]) => {
-      const obstacles = await store.read((session) => readObstacles(session, Math.max(...times)))
-      return times.map(() => obstacles)
-    },
-    { largest: 128 },
-  )
   const refreshAccess = createAccessRefresh(context)
   return async (actor, key, input) => {
     await context.catchUp()
     const id = isLeaseId(key) ? key : (await store.read(async (session) => resolveLease(session, actor, key, await store.now()))).id
-    const answer = await heartbeat({ ...input, actor, id })
+    const { answer, obstacles } = await heartbeat({ ...input, actor, id })
     if (answer instanceof LeaseholdError) throw answer
     // The new expiry may be earlier than the pipeline's next poll.
     if (input.idleTimeoutSeconds != null) signals.wake('expire')
@@ -110,6 +112,6 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
       answer,
       attempts.find((attempt) => attempt.id === instance?.attempt_id),
     )
-    return withStatus(leaseView(answer, instance, attempts, []), await obstaclesAt(answer.updated_at), answer.updated_at)
+    return withStatus(leaseView(answer, instance, attempts, []), obstacles, answer.updated_at)
   }
 }
