@@ -59,7 +59,9 @@ eachStore('sweeps over HTTP', (open) => {
     expect(status).toBe(200)
     expect(body.plans).toMatchObject([{ state: 'waiting', why: null, removals: [{ target: key, rule: 'orphan.owner-ended' }] }])
     const [plan] = body.plans
-    expect((await bench.call('GET', `/v1/plans/${plan?.id.slice(3, 15)}`)).body).toEqual({ plan: { ...plan, heldNow: [] } })
+    expect((await bench.call('GET', `/v1/plans/${plan?.id.slice(3, 15)}`)).body).toEqual({
+      plan: { ...plan, heldNow: [], warning: mentions('mode report', 'even with approval') },
+    })
     expect((await bench.call('GET', '/v1/plans?state=waiting')).body).toEqual({ plans: [plan] })
     expect((await bench.call('GET', '/v1/plans?state=later')).status).toBe(400)
     const refused = await bench.call('POST', `/v1/plans/${plan?.id}/approve`, { reason: 'r' })

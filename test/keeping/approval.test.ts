@@ -256,3 +256,19 @@ it('follows the guide from report through approve to delete', async () => {
   expect(outputs['approve: leasehold plans HASH']).toContain('deleted and verified')
   expect([kept, unwanted, late].map(({ machine }) => e.exists(machine))).toEqual([true, false, false])
 })
+
+it('says before an approval that report mode would refuse it, and names the backstop of a started entry that is frozen', async () => {
+  const e = await world('report')
+  await e.ripe(1)
+  const { id } = await e.plan()
+  expect((await getPlan(e.context, root, id)).warning).toContain('no orphan is deleted, even with approval')
+  e.setSweeps({ mode: 'approve' })
+  expect((await getPlan(e.context, root, id)).warning).toBeUndefined()
+  await addFreeze(e.context, root, { reason: 'incident' })
+  await approvePlan(e.context, root, id, 'reviewed')
+  await e.sweep(2)
+  expect(await getPlan(e.context, root, id)).toMatchObject({
+    state: 'begun',
+    removals: [{ status: { code: 'frozen' }, backstop: expect.stringContaining('backstop') }],
+  })
+})

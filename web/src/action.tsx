@@ -147,6 +147,7 @@ export const PlanActions = ({ plan, blocks }: { plan: PlanView; blocks: Componen
   const send = (verb: string) => async (reason: string) =>
     (await call<{ plan: PlanView }>('POST', at`/plans/${plan.id}/${verb}`, { reason })).plan.warning
   const what = pendingText(plan)
+  const deletion = `${sentence(what)} will be permanently deleted, with all resources in the plan. Each is checked again first, and held ones are kept.`
   return (
     <>
       <Action
@@ -160,7 +161,8 @@ export const PlanActions = ({ plan, blocks }: { plan: PlanView; blocks: Componen
           label={`Approve, delete ${what}`}
           role="approver"
           deletes
-          effect={`${sentence(what)} will be permanently deleted, with all resources in the plan. Each is checked again first, and held ones are kept.`}
+          effect={plan.warning ? sentence(plan.warning) : deletion}
+          isBlocked={plan.warning !== undefined}
           send={send('approve')}
         >
           {blocks}

@@ -93,7 +93,8 @@ export const Plan = component(
     }),
     warning: may(
       text({
-        description: 'For a newly approved plan, what currently blocks its removals. For an outdated one, the plan that replaces it.',
+        description:
+          'For a newly approved plan, what currently blocks its removals. For an outdated one, the plan that replaces it. For one that waits, why an approval would be refused.',
       }),
     ),
     successorID: may(text({ description: 'For an outdated plan, the one that waits now.' })),

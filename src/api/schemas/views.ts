@@ -215,7 +215,8 @@ export const Fleet = component(
     ending: whole(),
     outdated: whole({ description: 'Idle boxes that wait for their replacement, and are not leased meanwhile.' }),
     setAside: whole({
-      description: 'Boxes excluded from leasing and from the count by a database safety stop, a hold or an ownership conflict.',
+      description:
+        'Boxes excluded from leasing and from the count by a database safety stop, a hold, an ownership conflict or a blocked deletion.',
     }),
     setAsideWhy: textOrNull(),
     ttlSeconds: whole({ description: 'The lease TTL that each ready box must still support. A box with less lifetime left is replaced.' }),

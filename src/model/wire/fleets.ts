@@ -21,7 +21,7 @@ export interface FleetView {
   ending: number
   /** Idle boxes that wait for their replacement, and are not leased meanwhile. */
   outdated: number
-  /** Boxes excluded from leasing and from the count by a database safety stop, a hold or an ownership conflict. */
+  /** Boxes excluded from leasing and from the count by a database safety stop, a hold, an ownership conflict or a blocked deletion. */
   setAside: number
   setAsideWhy: string | null
   /** The lease TTL that each ready box must still support. A box with less lifetime left is replaced. */

@@ -90,7 +90,10 @@ export interface PlanView {
   heldNow?: string[]
   /** The dropped targets that a hold blocked, each with its hold. */
   held: { target: string; by: string }[]
-  /** For a newly approved plan, what currently blocks its removals. For an outdated one, the plan that replaces it. */
+  /**
+   * For a newly approved plan, what currently blocks its removals. For an outdated one, the plan that replaces it. For one that
+   * waits, why an approval would be refused.
+   */
   warning?: string
   /** For an outdated plan, the one that waits now. */
   successorID?: string

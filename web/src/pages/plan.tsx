@@ -46,7 +46,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
       actions={canCancel && <PlanActions plan={plan} blocks={blocks} />}
     >
       {blocks}
-      {plan.warning && (
+      {plan.warning && plan.state === 'dropped' && (
         <Notice tone="warn">
           <span>This plan is outdated, and shows its resources as they were.</span>
           {plan.successorID && <a href={link('plans', plan.successorID)}>Open the current plan</a>}

@@ -96,7 +96,7 @@ const deletes = ({ state }: RemovalRow): boolean => state === 'gone' || isOpenRe
 
 export type EntryWithStatus = PlannedRemoval & { status: ShownStatus }
 
-/** @returns with the findings of the entries that the plan has not started */
+/** @returns with the findings of the entries */
 export const entriesWithStatus = async (
   session: Session,
   context: EngineContext,
@@ -111,12 +111,8 @@ export const entriesWithStatus = async (
   const isPrune = plan.project === noProject
   const outcomes = await (isPrune ? releaseOutcomes(session, plan, started) : groupOutcomes(session, plan, started))
   const elsewhere = await groupOutcomes(session, plan, isPrune ? [] : others, deletes)
-  const findings = await rowsIn(
-    session,
-    'findings',
-    'id',
-    others.flatMap(({ findingID }) => findingID ?? []),
-  )
+  const findingIds = all.flatMap(({ findingID }) => findingID ?? [])
+  const findings = await rowsIn(session, 'findings', 'id', findingIds)
   const evidence = new Map<string | null, AnyEvidence>(findings.map((row) => [row.id, readEvidence(row)]))
   const blocks = await readBlocks(session, plan, await readObstacles(session, now))
   const waitOf = await readWaits(session, context, plan, now)

@@ -182,9 +182,12 @@ export const listPlans = async (
 /** @throws LeaseholdError not_found, bad_request for too little of a hash */
 export const getPlan = async (context: EngineContext, actor: Actor, key: string): Promise<PlanView> => {
   requireFull(actor)
-  const plan = await namedView(context, await context.store.read((session) => resolvePlan(session, actor, key)))
+  const row = await context.store.read((session) => resolvePlan(session, actor, key))
+  const plan = await namedView(context, row)
+  if (plan.state !== 'waiting') return plan
   const heldNow = plan.removals.filter(({ status }) => status?.code === 'held').map(({ target }) => target)
-  return plan.state === 'waiting' ? { ...plan, heldNow } : plan
+  const warning = obstacle(context, actor, row, [])
+  return { ...plan, heldNow, ...(warning !== null && { warning }) }
 }
 
 /** Why the actor cannot approve the plan, or null. */
