@@ -277,3 +277,31 @@ it('creates no service on a local volume while the nodes cannot be listed', long
   await w.pass()
   expect(constraints(w)).toEqual(['node.labels.Disk == ssd'])
 })
+
+describe('a change between a bind mount and a volume', long, () => {
+  const mountsOf = (w) => w.service('pg_db').spec.TaskTemplate.ContainerSpec.Mounts.map(({ Source }) => Source)
+  const mounting = async (w, ...volumes) => {
+    w.declare({ name: 'shop', more: { allow: { volumes: ['pg_data'], hostPaths: ['/srv'] } } })
+    const services = { db: { ...on(2), volumes } }
+    w.repo.commit({ 'pg.yml': JSON.stringify({ services, volumes: { data: { name: 'pg_data' }, store: {} } }) })
+    await w.pass(2)
+  }
+
+  it('waits for an approval, in either direction', async () => {
+    const w = await deployed()
+    await mounting(w, '/srv/pg:/data')
+    expect([mountsOf(w), (await w.shown()).error]).toEqual([['pg_data'], mentions('loses its volume pg_data', 'a host folder')])
+    await approve(w)
+    await mounting(w, 'store:/data')
+    expect([mountsOf(w), (await w.shown()).error]).toEqual([['/srv/pg'], mentions('loses its bind mount at /data', 'pg_store')])
+    await approve(w)
+    expect(mountsOf(w)).toEqual(['pg_store'])
+  })
+
+  it('needs none for a bind mount that is added, or was read-only', async () => {
+    const w = await deployed()
+    await mounting(w, 'data:/data', '/srv/pg:/init:ro')
+    await mounting(w, 'data:/data', 'store:/init')
+    expect(mountsOf(w).toSorted()).toEqual(['pg_data', 'pg_store'])
+  })
+})

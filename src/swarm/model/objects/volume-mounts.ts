@@ -20,15 +20,21 @@ const isRemote = (mount: JsonMap): boolean => {
   return driver !== 'local' || networkFileSystems.has(valueAt(mount, ['VolumeOptions', 'DriverConfig', 'Options', 'type']))
 }
 
-export const volumeMountsOf = (service: JsonMap): VolumeMount[] => {
+const mountsOf = (service: JsonMap): JsonMap[] => {
   const mounts = valueAt(service, ['TaskTemplate', 'ContainerSpec', 'Mounts'])
-  return (Array.isArray(mounts) ? mounts : []).filter(isMap).flatMap((mount) => {
+  return (Array.isArray(mounts) ? mounts : []).filter(isMap)
+}
+
+export const hasWritableBindAt = (service: JsonMap, path: string): boolean =>
+  mountsOf(service).some(({ Type: type, Target: target, ReadOnly: readOnly }) => type === 'bind' && target === path && readOnly !== true)
+
+export const volumeMountsOf = (service: JsonMap): VolumeMount[] =>
+  mountsOf(service).flatMap((mount) => {
     const { Type: type, Source: name, Target: path, ReadOnly: readOnly } = mount
     if (type !== 'volume' || typeof name !== 'string' || name === '') return []
     const isLocal = !isRemote(mount) && valueAt(mount, ['VolumeOptions', 'DriverConfig', 'Options', 'device']) === undefined
     return [{ name, path: typeof path === 'string' ? path : '', isWritable: readOnly !== true, isRemote: isRemote(mount), isLocal }]
   })
-}
 
 /** Template fields that no two services have in common. */
 const uniqueToService = /\{\{-?\s*\.(?:Service\.ID|Task\.ID|Task\.Name)\s*-?\}\}/
