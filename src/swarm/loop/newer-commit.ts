@@ -1,4 +1,5 @@
 /** Keeps polling git while an apply waits for a wave, so that the wait hides no newer commit. */
+import { isDeepStrictEqual } from 'node:util'
 import { mayRunMigration } from '../model/rollout/migrations.ts'
 import { planFor } from '../apply/plan.ts'
 import type { Waiting } from '../apply/settle.ts'
@@ -9,7 +10,9 @@ import { renderApplication, type Rendered } from './render.ts'
 import type { Sources } from './sources.ts'
 import type { SwarmPlace } from './swarm-place.ts'
 
-/** A commit that cannot be fetched, rendered or compared ends no wait, because it could not be deployed either. */
+const declarationsOf = (rendered: Rendered | null) => rendered?.releases.map(({ entry, objects }) => ({ entry, objects }))
+
+/** A commit that declares the same ends no wait. Neither does one that cannot be fetched, rendered or compared, and so not deployed. */
 export const watchNewerCommit = (
   { loop, sources }: { loop: LoopContext; sources: Sources },
   entry: Entry,
@@ -22,6 +25,7 @@ export const watchNewerCommit = (
   const declared = applying.parts.flatMap(({ objects }) => objects.services.map(({ Name }) => Name))
   let pollAt = loop.time.monotonic() + intervalMs
   let rendered: Rendered | null = entry.rendered
+  const applied = rendered?.commit === applying.commit ? declarationsOf(rendered) : undefined
   /** `touched`: the services of the commit being applied that the newer one would update or drop. */
   let newer: { commit: string; touched: string[] } | null = null
 
@@ -29,6 +33,7 @@ export const watchNewerCommit = (
     const result = await renderApplication(sources, application, specHash, rendered, signal)
     if (!result.ok || result.rendered.commit === applying.commit) return null
     rendered = result.rendered
+    if (isDeepStrictEqual(declarationsOf(rendered), applied)) return null
     const { observation, records } = await snapshots.within(0)
     if (records.kind !== 'read') return null
     const input = { clusterId, controllerId: loop.controllerId, signer: loop.identity.signer, application: application.name }

@@ -4,7 +4,7 @@ import { readEvents } from '../../../src/store/events.ts'
 import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
-import { compose, imagesOn, releaseFile } from '../../support/prune-world.ts'
+import { compose, imagesOn, releaseFile, toldOf } from '../../support/prune-world.ts'
 import { advance } from '../../support/stores.ts'
 
 const stack = (services) => JSON.stringify({ services })
@@ -69,6 +69,15 @@ describe('a wave whose new version hangs', long, () => {
     hang(w, () => revert(w))
     await w.pass()
     expect([images(w), await w.shown()]).toMatchObject([['app:1', 'app:1'], { sync: 'synced', error: null }])
+  })
+
+  it('keeps waiting after a commit that declares the same, and reports its own result', async () => {
+    const w = await waves({ policy: { wait: true } })
+    w.repo.commit({ 'front.yml': compose('app:bad') })
+    w.fake.tasks.set('front_app', starting)
+    w.afterUpdate('front_app', { 2: () => w.repo.commit({ 'README.md': 'A typo.' }) })
+    await w.pass()
+    expect(await toldOf(w.store, 'a')).toContain('application.sync-failed')
   })
 
   it('is reverted after a webhook, before any poll', async () => {
