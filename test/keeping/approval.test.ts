@@ -272,3 +272,15 @@ it('says before an approval that report mode would refuse it, and names the back
     removals: [{ status: { code: 'frozen' }, backstop: expect.stringContaining('backstop') }],
   })
 })
+
+it('says in a dry run that no plan was saved, and its advice saves one that binds', async () => {
+  const e = await world('delete')
+  e.setLimits({ perSweep: 1 })
+  await e.ripe(2)
+  const cli = await cliOn(e)
+  const { out } = await whileDraining(e, cli.run('sweep --dry-run'))
+  expect(out).toContain('This dry run saved none; "leasehold sweep --plan" does.')
+  expect(out).not.toMatch(/plans approve|needs? approval/)
+  await whileDraining(e, cli.run('sweep --plan'))
+  expect(await e.texts((await e.open())[0])).toEqual(['needs approval', 'needs approval'])
+})

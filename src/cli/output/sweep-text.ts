@@ -68,6 +68,8 @@ const planText = (sweep: SweepView): string => {
   if (plan === null) return deletesOrphans(sweep.mode) || dry ? '' : `Sweeps delete nothing in ${sweep.mode} mode.\n`
   const would = deletesOrphans(sweep.mode) ? 'A real sweep would' : `Sweeps delete nothing in ${sweep.mode} mode. Delete mode would`
   const why = [plan.why, plan.whatToDo].filter((one) => one !== null).join('; ')
+  if (plan.kind === 'wait' && dry && !plan.freesItself)
+    return `${would} start no deletions, and save a plan of ${counted(plan.waiting, 'group')} for approval: ${printable(plan.why ?? '')}. This dry run saved none; "leasehold sweep --plan" does.\n`
   if (plan.kind === 'wait')
     return `${dry ? `${would} start no deletions:` : 'No deletions started:'} plan ${shortPlanId(plan.id ?? '')} (${counted(plan.waiting, 'group')}) ${plan.freesItself ? 'waits for the daily limit' : 'needs approval'}: ${printable(why)}\n`
   const lines = plan.removals.map((target) => `  ${printable(target)}\n`).join('')

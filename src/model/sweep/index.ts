@@ -161,7 +161,8 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
   count(facts.deletionsToBegin ?? 0, 'deletion would begin', 'deletions would begin')
   // This counts in report mode too: a clean outcome would close the gate before the second inventory.
   count(facts.inQuarantine, 'orphan is in quarantine', 'orphans are in quarantine')
-  count(facts.awaitingApproval, 'orphan needs approval', 'orphans need approval')
+  if (facts.deletionsToBegin === undefined) count(facts.awaitingApproval, 'orphan needs approval', 'orphans need approval')
+  else count(facts.awaitingApproval, 'orphan would wait for approval', 'orphans would wait for approval')
   count(facts.awaitingLimit, 'orphan waits for earlier deletions', 'orphans wait for earlier deletions')
   count(facts.changed, 'orphan changed and was dropped', 'orphans changed and were dropped')
   count(
