@@ -45,7 +45,7 @@ export interface ClientOptions {
   url: string
   /** Where the URL came from, for messages. */
   origin: string
-  token: TokenSource | null
+  token: TokenSource | null | (() => string | null)
   /** Appended to the message of a 401. */
   tokenHint: string
   /** The next step if nothing answers at the URL. The default names no flag. */
@@ -67,7 +67,7 @@ const longestRetryAfterMs = 10_000
 /** Encodes user input as one path segment, so that it cannot reach another route. */
 export const segment = (text: string): string => encodeURIComponent(text).replace(/^\.{1,2}$/, (dots) => dots.replaceAll('.', '%2E'))
 
-const tokenFrom = async (source: TokenSource | null, stop: AbortSignal): Promise<string | null> => {
+const tokenFrom = async (source: ClientOptions['token'], stop: AbortSignal): Promise<string | null> => {
   const done = new AbortController()
   const stopped = async (): Promise<never> => {
     if (!stop.aborted) await once(stop, 'abort', { signal: done.signal })

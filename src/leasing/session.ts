@@ -8,7 +8,7 @@ import type { Settings } from '../model/settings/config.ts'
 import { readSeconds } from '../model/settings/readers.ts'
 import type { Direct } from './direct/types.ts'
 import { ClientError, messageOf } from '../client/errors.ts'
-import { createClient, type Client, type TokenSource } from '../client/index.ts'
+import { createClient, type Client, type ClientOptions } from '../client/index.ts'
 import type { Surroundings } from './caller.ts'
 import { loginFile, readLogin } from './settings/login-file.ts'
 
@@ -147,7 +147,7 @@ export const findToken = (settings: Settings, coordinator: Coordinator): { token
 /** A coordinator on this machine is reached directly, so that `admin.token` never passes a proxy. */
 export const clientWith = (
   coordinator: Coordinator,
-  { token, hint }: { token: TokenSource | null; hint: string },
+  { token, hint }: Pick<ClientOptions, 'token'> & { hint: string },
   environment: Surroundings['environment'],
 ): Client => createClient({ ...coordinator, token, tokenHint: hint, environment: isThisMachine(coordinator.url) ? {} : environment })
 
@@ -159,7 +159,9 @@ const clientFor = (settings: Settings, coordinator: Coordinator, environment: Su
     return login !== null && sameUrl(login.url, coordinator.url) ? login.token : first
   }
   const isSignIn = token !== null && origin === `file ${loginFile(settings.data.value)}`
-  return withLeaseTokens(clientWith(coordinator, { token: isSignIn ? () => latest(token) : token, hint }, environment))
+  // A coordinator that is restarting gets the admin token once it has published its address again.
+  const source = isSignIn ? () => latest(token) : (token ?? (() => findToken(settings, coordinator).token))
+  return withLeaseTokens(clientWith(coordinator, { token: source, hint }, environment))
 }
 
 /** @throws ClientError if no coordinator is configured */

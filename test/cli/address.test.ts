@@ -3,6 +3,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { DoctorCheck } from '../../src/model/wire/index.ts'
+import { connect } from '../../src/leasing/session.ts'
+import { resolveConfig } from '../../src/model/settings/config.ts'
 import { startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 
@@ -34,6 +36,19 @@ describe('the address of the coordinator', () => {
     expect(await origin(only())).toBe(`file ${join(box.data, 'serve.url')}`)
     expect(await origin(only({ LEASEHOLD_PORT: '0' }))).toBe(`file ${join(box.data, 'serve.url')}`)
     expect(await origin(only({ LEASEHOLD_PORT: '1' }))).toBe('port 1, environment LEASEHOLD_PORT')
+  })
+
+  it('gets the admin token at its last address only once it has published that again', async () => {
+    writeFileSync(join(box.data, 'serve.last'), `${coordinator.url}\n`)
+    const resolved = resolveConfig({ flags: {}, environment: only().environment, file: null, home: '/h', absolute: (path) => path })
+    const { client } = connect(resolved.settings, {})
+    const sent = async () => {
+      await client.get('/v1/leases').catch(() => {})
+      return coordinator.seen.at(-1).authorization
+    }
+    expect(await sent()).toBeUndefined()
+    served()
+    expect(await sent()).toBe('Bearer admin-secret')
   })
 
   it('is shown with its source if it is unreachable', async () => {
