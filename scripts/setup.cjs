@@ -77,7 +77,14 @@ const chooseSize = () => {
 const lacksNode = (size) => size === 'light' && !canRunSources()
 
 const markIfFull = () => {
-  if (hasSdk(root)) fs.writeFileSync(fullMarker, '')
+  if (fs.existsSync(fullMarker) || !hasSdk(root)) return
+  try {
+    fs.mkdirSync(path.dirname(fullMarker), { recursive: true })
+    fs.writeFileSync(fullMarker, '')
+  } catch (error) {
+    // A checkout that this user cannot change may still be started.
+    if (!['EACCES', 'EROFS'].includes(error.code)) throw error
+  }
 }
 
 const install = async (why, size) => {
@@ -86,7 +93,6 @@ const install = async (why, size) => {
   const words = isFirst ? ['ci'] : ['install', '--no-save', '--package-lock']
   words.push(size === 'full' ? '--include=dev' : '--omit=dev')
   say(`${why}: running npm ${words[0]} for a ${size} installation`)
-  markIfFull()
   if (!isFirst) for (const folder of unfinishedFolders(root)) fs.rmSync(folder, { recursive: true, force: true })
   const [command, ...first] = npmCommand()
   const startedAt = Date.now()
@@ -102,6 +108,7 @@ const install = async (why, size) => {
 const isReady = (size) => !lacksNode(size) && whyInstall(root, size) === null
 
 const main = async () => {
+  markIfFull()
   // A lock that is there belongs to an installation that runs or that died on the way: neither is to be trusted yet.
   if (stateOf(lockFolder).state === 'free' && isReady(chooseSize())) return
   lock = await acquire(lockFolder, (pid) => say(`waiting for another installation${pid === null ? '' : ` (pid ${pid})`}`))

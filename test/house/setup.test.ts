@@ -143,6 +143,16 @@ describe('the set-up before npm start and npm test', () => {
     expect(readFileSync(path('node_modules/sdk/package.json'), 'utf8')).toContain('2.0.0')
   })
 
+  it('marks a full installation that it did not make, and keeps it full after the loss of node_modules', async () => {
+    go()
+    await setUp('full')
+    rmSync(path('.tmp'), { recursive: true })
+    await setUp('light')
+    rmSync(path('node_modules'), { recursive: true })
+    await setUp('light')
+    expect(existsSync(path('node_modules/sdk/package.json'))).toBe(true)
+  })
+
   it('deletes only half-unpacked packages from an installation that may be in use', async () => {
     go()
     await setUp('light')
