@@ -76,7 +76,9 @@ serviceOr(
 
       w.declare()
       await w.pass(4)
-      expect((await w.sweep()).plan.why).toContain('secret hand_key, secret hand_other, volume hand_data')
+      // The Swarm lists secrets in no fixed order.
+      const named = (await w.sweep()).plan.why.split('was adopted: ')[1].split(', ')
+      expect(named.toSorted()).toEqual(['secret hand_key', 'secret hand_other', 'volume hand_data'])
       expect([await w.names(), await w.volumes([1])]).toEqual([expect.arrayContaining(['hand_app', 'hand_key']), ['hand_data']])
       await w.approve()
       await w.passUntil(async () => (await w.stages()).length === 0 && !(await w.names()).includes('hand_app'), 'the stack is pruned')

@@ -12,6 +12,7 @@ import { releaseFile } from '../../support/prune-world.ts'
 import { engineAvailable } from '../../support/services/engines.ts'
 import { registryAvailable, startRegistry } from '../../support/services/registry.ts'
 import { serviceOr } from '../../support/services/skip.ts'
+import { until } from '../../support/until.ts'
 import { startSwarm, swarmAvailable } from '../../support/services/swarm.ts'
 
 const long = { timeout: 600_000 }
@@ -50,7 +51,8 @@ serviceOr(
       const w = await realWorld(swarm, image, name, { clock, time: { monotonic: () => clock.ms, pause }, logins, ...options })
       onTestFinished(async () => {
         await w.close()
-        await swarm.docker(['stack', 'rm', name, `${name}-front`])
+        // A network cannot be deleted until its tasks have ended.
+        await until(() => swarm.docker(['stack', 'rm', name, `${name}-front`]).catch(() => null), 'the stacks are deleted')
       }, 120_000)
       const good = {
         db: w.service({ volumes: ['data:/data'], deploy: { ...quick, placement } }),
