@@ -45,7 +45,8 @@ const begin = async (open, settings = '') => {
   }
 }
 
-const playsDays = (open) => {
+/** @param inNewBox a script that succeeds in a new box */
+const playsDays = (open, inNewBox = 'test ! -e data.signal') => {
   it('"stop ." copies the edits, new files, links and deletions of a job that was read, and no other file', slow, async () => {
     const { job, home, stop } = await begin(open, 'install: {run: echo 1 > installed, files: [code]}\\n')
     await job('echo new > code; mkdir sub; echo made > sub/made; ln -s code link; rm gone; echo x > x.signal; touch same; echo both > both')
@@ -146,15 +147,6 @@ const playsDays = (open) => {
     }
     expect([(await ok(commands[0])).out, (await ok(commands[1])).status, home('cat code')]).toEqual(['output\n', 0, 'new\n'])
   })
-}
-
-const playsOnDocker = (open) => {
-  it('"stop ." starts a box that a reboot has stopped', slow, async () => {
-    const { job, reboot, stop } = await begin(open)
-    await job('echo new > code')
-    await reboot()
-    expect(await stop()).toEqual(['changed/code:new'])
-  })
 
   it('"stop ." refuses a box that cannot be copied, except in CI', slow, async () => {
     const { cli, job, root, stop } = await begin(open)
@@ -174,12 +166,19 @@ const playsOnDocker = (open) => {
     expect((await ok('run -- true')).err).not.toContain('renamed')
     home('git checkout -q renamed; git branch -m main')
     sh(root, 'cp -a a copy; mv a moved')
-    expect((await ok('run -- test ! -e data.signal', 'copy')).err).not.toContain(old)
-    expect((await ok('run -- test ! -e data.signal', 'moved')).err).toMatch(
-      new RegExp(`moved from ${root}/a.* ${old}.*Move the folder back`),
-    )
+    expect((await ok(`run -- ${inNewBox}`, 'copy')).err).not.toContain(old)
+    expect((await ok(`run -- ${inNewBox}`, 'moved')).err).toMatch(new RegExp(`moved from ${root}/a.* ${old}.*Move the folder back`))
     sh(root, 'mv moved a')
     await ok('run -- test -e data.signal')
+  })
+}
+
+const playsOnDocker = (open) => {
+  it('"stop ." starts a box that a reboot has stopped', slow, async () => {
+    const { job, reboot, stop } = await begin(open)
+    await job('echo new > code')
+    await reboot()
+    expect(await stop()).toEqual(['changed/code:new'])
   })
 }
 
@@ -207,7 +206,7 @@ describe.each(rowsOfTier(modes))('in %s mode', (mode) => {
 })
 
 describe.runIf(hasSshd && tier === 'release')('a job in an SSH box', () => {
-  playsDays(async () => {
+  const open = async () => {
     const world = await openWorld('direct', onSshd())
     const { root, inProcess, json } = world
     onTestFinished(async () => {
@@ -221,5 +220,7 @@ describe.runIf(hasSshd && tier === 'release')('a job in an SSH box', () => {
       return inProcess.cli([...words.split(' '), ...(script ? ['--', 'sh', '-c', script] : [])], { cwd: join(root, from), env })
     }
     return { root, cli }
-  })
+  }
+  // All boxes of this server share one folder, so a new one is not empty.
+  playsDays(open, 'true')
 })
