@@ -65,7 +65,8 @@ eachStore('heartbeats', (open) => {
     const { store } = engine.context
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine)
-    const beaten = (): Promise<string[]> => statementsOf(store, () => beat(ann, lease.id, {}))
+    // The write and the read of the holds run side by side, in either order.
+    const beaten = async () => (await statementsOf(store, () => beat(ann, lease.id, {}))).toSorted()
     const calls = provider.calls.length
     // A lease's immutable fields are read on its first heartbeat, then cached.
     await beaten()
