@@ -1,15 +1,13 @@
 /** A service with one replica and a local volume stays on the node that has its data. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { noteVolumeNodes } from '../../../src/swarm/sweep/volume-stage.ts'
-import { placesOn } from '../../../src/store/swarm/volumes.ts'
 import { sqliteDatabase } from '../../support/databases.ts'
 import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
 import { pruneController, stopClock } from '../../support/prune-world.ts'
 import { selectedNode } from '../../support/swarm-validation.ts'
-import { backup, day, db, deployed, pinned, pruneFirst } from './database-world.ts'
+import { backup, day, db, deployed, labelled, pinned, pruneFirst } from './database-world.ts'
 
-const labelled = (value: string, deploy = {}) => ({ ...db, deploy: { ...deploy, labels: { 'leasehold-local-data': value } } })
 const next = { ...db, image: 'postgres:18' }
 const atZero = { ...db, deploy: { replicas: 0 } }
 const web = { image: 'web:1' }
@@ -322,130 +320,9 @@ describe('a service that still moves', { timeout: 120_000 }, () => {
   })
 })
 
-describe('start-first on a local volume', { timeout: 120_000 }, () => {
-  const startFirst = { update_config: { order: 'start-first' }, rollback_config: { order: 'start-first' } }
-  const orders = ({ UpdateConfig, RollbackConfig }) => [UpdateConfig.Order, RollbackConfig.Order]
-
-  it.each([
-    ['no label', {}, 'stop-first'],
-    ['shared data', { 'leasehold-local-data': 'shared' }, 'stop-first'],
-    ['disposable data', { 'leasehold-local-data': 'disposable' }, 'start-first'],
-    ['itself as a partner', { 'leasehold-shared-volumes': 'db' }, 'start-first'],
-  ])('with %s', async (_, labels, order) => {
-    const w = await deployed({ services: { db: { ...db, deploy: { ...startFirst, labels } } } })
-    await w.pass()
-    expect([orders(w.service('pg_db').spec), await w.shown()]).toMatchObject([[order, order], { sync: 'synced', drift: 'none' }])
-    const warnings = order === 'stop-first' ? [mentions('stop-first instead of start-first')] : []
-    expect([await w.notes(), (await w.events('synced')).filter((one) => one.includes('stop-first'))]).toEqual([warnings, warnings])
-  })
-
-  it('is no drift where it is still deployed, and is replaced before the next update', async () => {
-    const service = { ...db, deploy: { ...startFirst, ...pinned('node.hostname == host-node2').deploy } }
-    const w = await deployed({ services: { db: service } })
-    w.fake.change('service', 'pg_db', ({ UpdateConfig, RollbackConfig }) => {
-      for (const config of [UpdateConfig, RollbackConfig]) config.Order = 'start-first'
-    })
-    const specs = w.watch()
-    await w.pass()
-    expect([specs, (await w.shown()).drift]).toEqual([[], 'none'])
-    w.commit({ db: { ...service, image: 'postgres:18' } })
-    await w.pass()
-    expect(specs.flatMap(orders)).toEqual(Array.from({ length: 4 }, () => 'stop-first'))
-  })
-})
-
-describe('a renamed volume', { timeout: 120_000 }, () => {
-  const rename = (w, service = db, store = {}) =>
-    w.repo.commit({ 'pg.yml': JSON.stringify({ services: { db: { ...service, volumes: ['store:/data'] } }, volumes: { store } }) })
-  const mounted = (w) => w.service('pg_db').spec.TaskTemplate.ContainerSpec.Mounts[0].Source
-
-  it('waits for an approval, with one event, and its revert does not', async () => {
-    const w = await deployed()
-    rename(w)
-    await w.pass(2)
-    const why = mentions('loses its volume pg_data', 'pg_store', 'swarm apply shop')
-    expect([mounted(w), await w.shown(), await w.events('sync-waiting')]).toMatchObject([
-      'pg_data',
-      { waitsForPerson: true, error: why },
-      [why],
-    ])
-    for (const pull of [false, true])
-      expect([await w.apply({ pull }), mounted(w)]).toMatchObject([{ outcome: 'refused', text: why }, 'pg_data'])
-    await w.apply({ approve: (await w.shown()).planHash })
-    expect([mounted(w), w.bound()]).toEqual(['pg_store', 2])
-    w.commit({ db })
-    await w.pass()
-    expect([mounted(w), (await w.shown()).error]).toEqual(['pg_data', null])
-  })
-
-  it.each([
-    ['that keeps its name', {}, db, { name: 'pg_data' }, 'pg_data'],
-    ['of disposable data', {}, labelled('disposable'), {}, 'pg_store'],
-    ['of a disposable application', { prune: true, disposable: true }, db, {}, 'pg_store'],
-  ])('%s does not wait', async (_, policy, service, store, volume) => {
-    const w = await deployed({ policy })
-    rename(w, service, store)
-    await w.pass()
-    expect([mounted(w), (await w.shown()).sync]).toEqual([volume, 'synced'])
-  })
-})
-
 it("does not record a removal's volume nodes from a failed listing of the services", async () => {
   const work = { sweep: { loop: {} }, removal: { body: {} } }
   const users = { services: { ok: false, why: 'connection lost' }, tasks: { ok: true, list: [] } }
   await expect(noteVolumeNodes(work, users)).rejects.toThrow('the services could not be listed: connection lost')
   expect(work.removal.body).toEqual({})
-})
-
-describe('an adopted service with a volume', { timeout: 120_000 }, () => {
-  /** Copies `pg_db` into the stack `hand` as `docker stack deploy` would create it: without ownership labels, and with platforms. */
-  const adopting = async (services, running = db) => {
-    const w = await deployed({ services: { db: running } })
-    const manual = JSON.stringify(w.service('pg_db').spec, (key, value) => (key.startsWith('leasehold.') ? undefined : value))
-    const spec = JSON.parse(manual.replaceAll('pg_db', 'hand_db').replaceAll('"pg"', '"hand"').replaceAll('pg_data', 'hand_data'))
-    const Labels = { 'com.docker.stack.namespace': 'hand' }
-    const network = await w.byHand('network', { Name: 'hand_default', Driver: 'overlay', Labels })
-    spec.TaskTemplate.Networks[0].Target = network.body.Id
-    spec.TaskTemplate.Placement = { Platforms: [{ Architecture: 'amd64', OS: 'linux' }] }
-    await w.byHand('service', spec)
-    w.fake.tasks.set('hand_db', [{ node: 2 }])
-    const commit = (declared) =>
-      w.repo.commit({
-        'shop.releases.yaml': JSON.stringify({ releases: [{ name: 'hand', compose: ['hand.yml'], adopt: true }] }),
-        'hand.yml': JSON.stringify({ services: declared, volumes: { data: {} } }),
-      })
-    commit(services)
-    const [{ plan }] = await w.prune().service.plan('shop')
-    const approve = async () => {
-      await w.prune().service.apply('shop', { actor: root, approve: plan.hash })
-      await w.settle()
-    }
-    return { ...w, commit, approve, text: plan.text, template: () => structuredClone(w.service('hand_db').spec.TaskTemplate) }
-  }
-
-  it('keeps its tasks and has its node recorded, and its mount is labelled when they next change', async () => {
-    const w = await adopting({ db })
-    const before = w.template()
-    expect([w.text, w.bound('hand_db')]).toEqual([mentions('hand_db is not bound to node host-node2'), undefined])
-    expect(w.text).not.toContain('(restarts)')
-    await w.approve()
-    await w.pass()
-    expect(w.bound('hand_db')).toBe(2)
-    expect([w.template(), await w.shown()]).toMatchObject([before, { sync: 'synced', drift: 'none' }])
-    expect([JSON.stringify(w.template()).includes('leasehold.'), (await w.prune().service.plan('shop'))[0].plan.changes]).toEqual([
-      false,
-      false,
-    ])
-    const uid = w.service('hand_db').labels['leasehold.uid']
-    const places = await w.store.read((session) => placesOn(session, w.fake.clusterId, [uid]))
-    expect(places).toMatchObject([{ volume: 'hand_data', nodeId: 'node2' }])
-    w.commit({ db: { ...db, image: 'postgres:18' } })
-    await w.pass()
-    expect(w.template().ContainerSpec.Mounts[0].VolumeOptions.Labels).toMatchObject({ 'leasehold.uid': uid })
-  })
-
-  it('runs again if it is a job, and the plan says so', async () => {
-    const job = { ...db, deploy: { mode: 'replicated-job' } }
-    expect((await adopting({ db: job }, job)).text).toMatch(/adopt +service hand_db \(restarts\): the job runs again/)
-  })
 })

@@ -8,6 +8,7 @@ import { selectedNode } from '../../support/swarm-validation.ts'
 
 export const db = { image: 'postgres:17', volumes: ['data:/data'] }
 export const pinned = (...constraints) => ({ ...db, deploy: { placement: { constraints } } })
+export const labelled = (value: string, deploy = {}) => ({ ...db, deploy: { ...deploy, labels: { 'leasehold-local-data': value } } })
 export const day = 86_400_000
 export const backup = { ...db, image: 'backup:1' }
 export const pruneFirst = { prune: true, pruneResources: true, pruneFirst: true }
