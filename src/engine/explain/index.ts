@@ -273,6 +273,17 @@ export const explainSubject = async (
   return explainTracked(context, actor, key, lookup, signal)
 }
 
+type Subject = ReturnType<typeof explainSubject>
+
+/** The answer for after a lift leaves the hold out, so only the present state shows whether it protects `key`. */
+const refuseUnrelatedHold = async (context: EngineContext, id: string, key: string, explainPresent: () => Subject): Promise<void> => {
+  const hold = await context.store.read((session) => holdById(session, id))
+  if (!hold || hold.target_id === key) return
+  const { explained } = await explainPresent()
+  if (explained.heldBack.some(({ holdId }) => holdId === id)) return
+  throw new LeaseholdError('bad_request', `hold ${id} does not protect "${key}"; "leasehold explain ${key}" lists its holds`)
+}
+
 /** @param key any id, a slug, a reuse name, a ref, `provider/location/native-id`, `project/backend` or `project/fleet`, a project, a scope, or a native id that only one resource has */
 export const explainKey = async (
   context: EngineContext,
@@ -283,9 +294,7 @@ export const explainKey = async (
 ): Promise<ExplanationView> => {
   const { explained, ref, now } = await explainSubject(context, actor, key, signal, options)
   const { afterLift, recordsOnly } = options
-  const hold = afterLift && ref !== null && (await context.store.read((session) => holdById(session, afterLift)))
-  const before = hold && hold.target_id !== key && (await explainSubject(context, actor, key, signal, { recordsOnly }))
-  if (before && !before.explained.heldBack.some(({ holdId }) => holdId === afterLift))
-    throw new LeaseholdError('bad_request', `hold ${afterLift} does not protect "${key}"; "leasehold explain ${key}" lists its holds`)
+  const explainPresent = () => explainSubject(context, actor, key, signal, { recordsOnly })
+  if (afterLift && ref !== null) await refuseUnrelatedHold(context, afterLift, key, explainPresent)
   return explanationView(key, explained, now, options)
 }
