@@ -90,6 +90,16 @@ export const call = async <T>(method: string, path: string, body?: object, signa
   throw new ApiError(error, message)
 }
 
+const pendingReads = new Map<string, Promise<unknown>>()
+
+/** The rows of a table that need the same path at the same revision share one request. */
+const sharedRead = <T>(path: string): Promise<T> => {
+  const key = `${revision.get()} ${secret.get()} ${path}`
+  const read = pendingReads.get(key) ?? call('GET', path).finally(() => pendingReads.delete(key))
+  pendingReads.set(key, read)
+  return read as Promise<T>
+}
+
 /** Neither field is set while it loads. After a failed refresh it has both, so that a failure never looks like an empty list. */
 export interface Loaded<T> {
   data?: T | undefined
@@ -136,7 +146,7 @@ export const useData = <T>(path: string | null, reads: Reads = 'live'): Loaded<T
       shown.current = number
       setState((old) => ({ ...next(old), path }))
     }
-    call<T>('GET', path).then(
+    sharedRead<T>(path).then(
       (data) => show(() => ({ data, at: Date.now() })),
       (error: unknown) => show((old) => ({ ...(old.path === path && old), error: error as ApiError })),
     )
