@@ -73,7 +73,7 @@ const Preview = ({ name, plan, setPlan }: PreviewProps): JSX.Element => {
               <Notice tone="warn">{sentence(text)}</Notice>
             ))}
           {data.orphaned.map((release) => (
-            <p>Release {release} is no longer declared. A later prune may delete it.</p>
+            <p>Release {release} is no longer declared. It is deleted only if pruning is on.</p>
           ))}
           {data.refused.map((why) => (
             <Notice tone="bad">{sentence(why)}</Notice>
