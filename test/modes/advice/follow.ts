@@ -7,10 +7,10 @@ import { expect } from 'vitest'
 /** Without quotes, a command ends with its clause. */
 const suggestion = /"leasehold ([^"\n]+)"|(?<!=delete )(?<=[ (])leasehold ([a-z].*?(?:TEXT(?: --direct)?|(?=[;,)]|$)))/gm
 
-/** Without those for administering a simulated account or a fleet. */
+/** Without those for administering a simulated account or a fleet, or for restarting the coordinator. */
 export const commandsIn = (text) =>
   [...new Set([...text.matchAll(suggestion)].map(([, quoted, plain]) => quoted ?? plain))].filter(
-    (line) => !/^(admin simulate|fleet) /.test(line),
+    (line) => !/^(admin simulate|fleet|serve)( |$)/.test(line),
   )
 
 /** Each of these changes what the others would find, so each needs the situation to itself. */
