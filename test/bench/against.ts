@@ -173,7 +173,7 @@ const overSsh = async (programs: string[], root: string): Promise<Row> => {
   }
 }
 
-const previousRelease = '05a51cc5'
+const previousRelease = '26274281'
 
 const besideEarlier = (measure: (programs: string[], root: string) => AsyncGenerator<Row>) =>
   async function* (database: BenchDatabase): AsyncGenerator<Row> {
