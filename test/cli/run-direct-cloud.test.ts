@@ -81,7 +81,8 @@ withAws('aws', () => {
     const { expiresAt } = JSON.parse((await run('warmup --provider aws --slug job --json')).out)
     proxy.refuse(/./, 'ExpiredToken', { status: 403 })
     for (const command of ['explain', 'status']) {
-      const { summary, ends } = JSON.parse((await run(`${command} job --json`)).out).forecast
+      const { summary, ends, next } = JSON.parse((await run(`${command} job --json`)).out).forecast
+      expect(next[0].text).toContain('restore access to the account')
       expect(summary.join(' ')).toMatch(/account is out of reach.*by its guard at /)
       expect(ends.filter(({ earliest }) => earliest !== null).map(({ by }) => by)).toEqual(['guard'])
       expect(Math.abs(Date.parse(ends[0].earliest) - Date.parse(expiresAt))).toBeLessThanOrEqual(1000)

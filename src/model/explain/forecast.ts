@@ -253,7 +253,9 @@ const nextOf = (outlook: Outlook, ends: readonly End[]): Step[] => {
   const isDelayed = first === undefined || first.by === 'backstop' || first.earliest !== first.dueAt || (isHeld && first.by === 'sweep')
   // A box without a deletion time, such as a retained one, must also be stopped.
   const afterLifts = outlook.causes?.length ? next.filter((one) => one.abandons) : next
-  const blocked = first?.by === 'guard' ? [...unblocked, ...lifts] : isDelayed && lifts.length > 0 ? [...lifts, ...afterLifts] : unblocked
+  // No other step works while the account is out of reach.
+  const beforeGuard = blocks.some(({ kind }) => kind === 'account') ? [...lifts, ...unblocked] : [...unblocked, ...lifts]
+  const blocked = first?.by === 'guard' ? beforeGuard : isDelayed && lifts.length > 0 ? [...lifts, ...afterLifts] : unblocked
   const own = blocks.length === 0 ? next : blocked
   const rescue =
     backstop?.moves && backstop.holdTarget && !isHeld
