@@ -7,10 +7,10 @@ import { expect } from 'vitest'
 /** Without quotes, a command ends with its clause. */
 const suggestion = /"leasehold ([^"\n]+)"|(?<!=delete )(?<=[ (])leasehold ([a-z].*?(?:TEXT(?: --direct)?|(?=[;,)]|$)))/gm
 
-/** Without those for administering a simulated account or a fleet, or for restarting the coordinator. */
+/** Without those for administering a simulated account or a fleet. */
 export const commandsIn = (text) =>
   [...new Set([...text.matchAll(suggestion)].map(([, quoted, plain]) => quoted ?? plain))].filter(
-    (line) => !/^(admin simulate|fleet|serve)( |$)/.test(line),
+    (line) => !/^(admin simulate|fleet) /.test(line),
   )
 
 /** Each of these changes what the others would find, so each needs the situation to itself. */
@@ -90,6 +90,8 @@ const effects = [
 const reportsProblems = /^(doctor|cleanup --dry-run|admin lease-audit)/
 
 export const follow = async (computer, command, { from, variables, effect }) => {
+  // A coordinator would never end.
+  if (command === 'serve') return
   const leases = computer.sql('select id, slug from leases order by created_at')
   const { id } = leases.find((one) => command.includes(one.id)) ?? leases.find(({ slug }) => command.includes(slug)) ?? leases[0] ?? {}
   const now = async () => (await computer.json('list')).find((one) => one.id === id)

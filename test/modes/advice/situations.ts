@@ -146,7 +146,7 @@ const simulated = [
   ['explain: a hold and a freeze', [warm, retain, hold, 'freeze --reason incident', explain], 'freeze hold stop explain'],
   ['explain: a deleted box', [warm, 'stop one', explain], 'receipt explain'],
   ['explain: a denied deletion', [...denied, explain], { direct: 'cleanup stop explain', coordinator: 'stop admin explain' }, cleared],
-  ['explain: exhausted retries', [...denied, exhaust, `${explain} --verbose`], { coordinator: 'stop admin' }, cleared],
+  ['explain: exhausted retries', [...denied, exhaust, `${explain} --verbose`], { coordinator: 'stop admin serve' }, cleared],
   ['explain: a keep label', [warm, keepLabel, tryTo(stop), explain], { coordinator: 'discard admin explain' }],
   ['explain: a lost claim', [warm, loseClaim, explain], { direct: 'cleanup explain' }],
   [
