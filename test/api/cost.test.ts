@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { compactOld } from '../../src/engine/background/retention.ts'
 import { createPricer } from '../../src/engine/cost/pricer.ts'
-import { recountFleet } from '../../src/engine/fleet/wake.ts'
+import { wakeFleet } from '../../src/engine/fleet/wake.ts'
 import { reportFinding } from '../../src/engine/record.ts'
 import { unswept } from '../../src/store/findings.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
@@ -157,7 +157,7 @@ eachStore('cost', (openStore) => {
     await pricer.run()
     await advance(bench.store, 2 * hour)
     await lease({ fleet: 'ci', ttlSeconds: 7200 })
-    await recountFleet(bench.engine.context, 'default', 'ci')
+    await wakeFleet(bench.engine.context, 'default', 'ci')
     await settle()
     await pricer.run()
     await advance(bench.store, hour)

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { createFleet, readStatus } from '../../src/engine/admin/index.ts'
-import { recountFleet } from '../../src/engine/fleet/wake.ts'
+import { wakeFleet } from '../../src/engine/fleet/wake.ts'
 import { lockMs } from '../../src/engine/pipeline/index.ts'
 import { lockDue, nextDueAt, unlocked } from '../../src/store/due.ts'
 import { makeEngine, root } from '../support/engine.ts'
@@ -38,7 +38,7 @@ eachStore('a fleet that is being reconciled', (open) => {
       await briefly(async () => told, 300)
     })
     await written.promise
-    await recountFleet(context, 'default', 'ci')
+    await wakeFleet(context, 'default', 'ci')
     told = true
     await counting
     expect(await context.store.read((session) => nextDueAt(session, 'fleets'))).toBe(t0)

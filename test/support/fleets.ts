@@ -1,7 +1,6 @@
 /** Fleets on started engines, for suites that play with them. */
 import { createFleet, listFleets, type FleetInput } from '../../src/engine/admin/index.ts'
 import type { Engine } from '../../src/engine/engine.ts'
-import { wakeFleet } from '../../src/engine/fleet/wake.ts'
 import type { FleetView } from '../../src/model/wire/index.ts'
 import type { InstanceRow } from '../../src/store/instances.ts'
 import type { Store } from '../../src/store/store.ts'
@@ -21,16 +20,11 @@ export const boxesAtRest = async (store: Store): Promise<void> => {
 export const fleetNamed = async (engine: Engine, name = 'ci'): Promise<FleetView | undefined> =>
   (await listFleets(engine.context, root)).find((one) => one.name === name)
 
-/**
- * Returns the fleet once it satisfies `is`. On PostgreSQL a wake-up during a count is lost, and a stopped clock never reaches the next
- * periodic count, so this stands in for it. The same tests on SQLite check the wake-ups.
- */
+/** Returns the fleet once it satisfies `is`. */
 export const fleetWhen = (engine: Engine, what: string, is: (fleet: FleetView) => boolean, name = 'ci'): Promise<FleetView> =>
   eventually(engine, what, async () => {
     const fleet = await fleetNamed(engine, name)
-    if (fleet && is(fleet)) return fleet
-    if (engine.context.store.dialect === 'postgresql') await wakeFleet(engine.context, 'default', name)
-    return undefined
+    return fleet && is(fleet) ? fleet : undefined
   })
 
 /** Makes a fleet and waits until it is ready. */

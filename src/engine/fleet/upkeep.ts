@@ -19,7 +19,7 @@ import { callProvider } from '../backends/call.ts'
 import { reportOwnershipConflict, resolveOwnershipConflict } from './ownership.ts'
 import { checkPoolBox } from './verify.ts'
 import { reschedule } from '../provision/reschedule.ts'
-import { recountFleet } from './wake.ts'
+import { wakeFleet } from './wake.ts'
 import { wipeBox } from './wipe.ts'
 import { expiryTime } from '../../store/expiry-time.ts'
 
@@ -120,5 +120,5 @@ export const tendFleetBox = async (context: EngineContext, lock: RowLock, work: 
   if (instance.state === 'idle') await tendIdle(context, lock, work, provider, attempt, identity)
   else if (instance.wiping_since !== null) await wipeBox(context, lock, work, provider, attempt, identity)
   else return arm(context, lock, work, provider, identity)
-  await recountFleet(context, instance.project, instance.fleet as string)
+  await wakeFleet(context, instance.project, instance.fleet as string)
 }
