@@ -77,6 +77,14 @@ eachStore('heartbeats', (open) => {
     expect(provider.calls.length).toBe(calls)
   })
 
+  it('more heartbeats by slug than the database has connections all succeed', async () => {
+    const { engine } = await started()
+    const beat = createHeartbeat(engine.context)
+    const { id, slug } = await leaseOn(engine)
+    const answers = await Promise.all(Array.from({ length: 30 }, () => beat(ann, slug, {})))
+    expect(new Set(answers.map((answer) => answer.id))).toEqual(new Set([id]))
+  })
+
   it('a change by another replica since the last heartbeat is respected', async () => {
     const { engine } = await started()
     const [here, there] = [createHeartbeat(engine.context), createHeartbeat(engine.context)]

@@ -99,10 +99,14 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
     if (lease.state === 'active') remember(lease, read)
     return read
   }
+  const idOfName = async (actor: Actor, name: string): Promise<LeaseRow['id']> => {
+    const now = await store.now()
+    return (await store.read((session) => resolveLease(session, actor, name, now))).id
+  }
   const refreshAccess = createAccessRefresh(context)
   return async (actor, key, input) => {
     await context.catchUp()
-    const id = isLeaseId(key) ? key : (await store.read(async (session) => resolveLease(session, actor, key, await store.now()))).id
+    const id = isLeaseId(key) ? key : await idOfName(actor, key)
     const { answer, obstacles } = await heartbeat({ ...input, actor, id })
     if (answer instanceof LeaseholdError) throw answer
     // The new expiry may be earlier than the pipeline's next poll.
