@@ -8,7 +8,7 @@ import type { Session } from '../../../store/store.ts'
 import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { findingView } from '../sweeps/findings.ts'
-import { itemsForReview } from './review-queue.ts'
+import { findingsForReview, itemsForReview, type Waiting } from './review-queue.ts'
 
 /** By lease id, instance id and resource key. */
 const machinesByKey = (machines: readonly MachineRow[]): Map<string | null, MachineRow[]> => {
@@ -27,13 +27,9 @@ const nameOf = ({ target_type: type, target_id: id, target_name: name }: Finding
   return ['', id, nativeId].includes(name) ? nativeId : `${name} (${nativeId})`
 }
 
-const readEntries = async (
-  session: Session,
-  context: EngineContext,
-  project: string | null,
-  now: number,
-): Promise<(ReviewEntry & { row: FindingRow })[]> => {
-  const waiting = await itemsForReview(session, context, project, now)
+type Entry = ReviewEntry & { row: FindingRow }
+
+const readEntries = async (session: Session, project: string | null, waiting: Waiting[]): Promise<Entry[]> => {
   const targets = waiting.flatMap(({ row, entries = [] }) => [row.target_id, ...entries.map(({ target }) => target)])
   const machines = machinesByKey(await machinesNamed(session, project, targets))
   return waiting.map(({ row, code, reason, plan, entries }) => {
@@ -52,8 +48,11 @@ const readEntries = async (
 /** @throws LeaseholdError forbidden */
 export const readReviewGroups = async (context: EngineContext, actor: Actor): Promise<ReviewGroupView[]> => {
   requireFull(actor)
+  const findings = await context.store.read((session) => findingsForReview(session, context, actor.project))
+  if (findings.length === 0) return []
   const now = await context.store.now()
-  const entries = await context.store.read((session) => readEntries(session, context, actor.project, now))
+  const waiting = await context.store.read((session) => itemsForReview(session, context, findings, now))
+  const entries = await context.store.read((session) => readEntries(session, actor.project, waiting))
   // An untracked resource is not a recorded machine, so only its finding has its price.
   for (const entry of entries.filter(({ code }) => code === 'untracked')) {
     const { target, price } = await findingView(context, entry.row)

@@ -23,7 +23,7 @@ import { entriesWithStatus } from '../sweeps/plan-status.ts'
 const mostItems = 20
 const pageSize = 1_000
 
-interface Waiting extends Omit<ReviewFacts, 'removal'> {
+export interface Waiting extends Omit<ReviewFacts, 'removal'> {
   row: FindingRow
   removalId: string | null
   resources: number
@@ -69,9 +69,9 @@ export const findingsForReview = async (session: Session, context: EngineContext
 }
 
 /** With the entries of each plan, as they are now. A plan with nothing left to approve needs no review. */
-export const itemsForReview = async (session: Session, context: EngineContext, project: string | null, now: number): Promise<Waiting[]> => {
+export const itemsForReview = async (session: Session, context: EngineContext, all: Waiting[], now: number): Promise<Waiting[]> => {
   const items: Waiting[] = []
-  for (const one of await findingsForReview(session, context, project)) items.push(await withEntries(session, context, one, now))
+  for (const one of all) items.push(await withEntries(session, context, one, now))
   return items.filter(({ entries }) => entries?.length !== 0)
 }
 
@@ -82,7 +82,8 @@ export const readReviewQueue = async (
   project: string | null,
   now: number,
 ): Promise<ReviewQueueView> => {
-  const waiting = await itemsForReview(session, context, project, now)
+  const findings = await findingsForReview(session, context, project)
+  const waiting = await itemsForReview(session, context, findings, now)
   const oldest = waiting.toSorted((a, b) => a.row.first_seen_at - b.row.first_seen_at).slice(0, mostItems)
   const removals = await removalsByIds(
     session,
