@@ -197,7 +197,7 @@ export const recordMembers = async (
 export const recordBackstop = async (
   tx: Tx,
   { instanceId, identity }: { instanceId: string; identity: { immutableId: string } },
-  values: Pick<AttemptRow, 'backstop' | 'backstop_at'>,
+  values: Partial<Pick<AttemptRow, 'backstop' | 'backstop_at'>>,
 ): Promise<void> => {
   const attempts = await attemptsOf(tx, [instanceId])
   const attempt = attempts.find((one) => knownMachine(one)?.immutableId === identity.immutableId)

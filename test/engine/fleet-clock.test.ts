@@ -104,12 +104,12 @@ eachStore("the backstop of a fleet's box", (_open, database) => {
     await boxes.pass(engine, 580)
     boxes.beforeMove = unavailable
     await releaseLease(engine.context, ann, lease.id, { delete: false })
-    await until(() => boxes.tried.includes(daySeconds), 'the call has failed')
+    await until(() => boxes.tried.includes(365 * daySeconds), 'the call has failed')
     boxes.beforeMove = async () => {}
     await expect.poll(async () => (await watchTimes(engine))[0] - (await engine.context.store.now())).toBe(10_000)
     await boxes.pass(engine, 10)
     engine.context.signals.wake('backstop')
-    await expect.poll(() => boxes.secondsLeft(lease)).toBe(daySeconds)
+    await expect.poll(() => boxes.secondsLeft(lease)).toBe(365 * daySeconds)
   })
 
   it('of a held box is not shortened by a late call for its lease (I10)', async () => {

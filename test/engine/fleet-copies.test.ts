@@ -115,7 +115,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     expect(deadlineOf(copy, lease), 'its clock is that of the lease').toBe(armed)
   })
 
-  it('does not rearm a retained box', { timeout: patience }, async () => {
+  it('leaves the distant backstop of a retained box', { timeout: patience }, async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     await releaseLease(one.engine.context, ann, lease.id, { delete: false })
@@ -133,7 +133,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       return deadlineOf(one, lease)
     }
     await lookedAt(3600)
-    const then = (await one.store.now()) + 24 * hourSeconds * 1000
+    const then = (await one.store.now()) + 365 * 24 * hourSeconds * 1000
     await drain(one.engine)
     expect(deadlineOf(one, lease), 'its clock is moved while nothing stops it').toBe(then)
     await one.store.write((tx) => addStop(tx, { scope: '*', code: 'elsewhere', why: 'a test says so', evidence: '{}', epoch: null }))

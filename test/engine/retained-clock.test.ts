@@ -3,7 +3,6 @@ import { expect, it } from 'vitest'
 import { createBackstopLoop } from '../../src/engine/backstop/watch.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
-import { retainSeconds } from '../../src/model/lease/clocks.ts'
 import { drain, stepBackstops } from '../support/drain.ts'
 import { ann, leaseOn } from '../support/engine.ts'
 import { fleetOf } from '../support/fleets.ts'
@@ -11,6 +10,8 @@ import { startedEngines } from '../support/lease-suite.ts'
 import { gate, scriptedProvider, wipingProvider } from '../support/scripted-provider.ts'
 import { advance, eachStore } from '../support/stores.ts'
 import { until } from '../support/until.ts'
+
+const yearSeconds = 365 * 86_400
 
 const dueIn = async ({ context: { store } }: Engine): Promise<number> =>
   (await store.read(({ db }) => db.selectFrom('attempts').select('watch_at').executeTakeFirstOrThrow())).watch_at - (await store.now())
@@ -42,7 +43,7 @@ eachStore('extending the backstop of a retained box', (open) => {
     answering.open()
     await firstRun
     expect(await dueIn(engine)).toBe(3_600_000)
-    expect(moved).toBe(retainSeconds)
+    expect(moved).toBe(yearSeconds)
   })
 
   it("uses a higher sequence number than the lease's own update, which may still be on its way to a fleet's box (I3)", async () => {
@@ -57,7 +58,7 @@ eachStore('extending the backstop of a retained box', (open) => {
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 60 })
     const ofLease = await until(() => orders.get(360), 'the clock of its lease is on its way')
     await releaseLease(engine.context, ann, lease.id, { delete: false })
-    expect(await stepBackstops(engine, () => orders.get(retainSeconds), 'it is retained')).toBeGreaterThan(ofLease)
+    expect(await stepBackstops(engine, () => orders.get(yearSeconds), 'it is retained')).toBeGreaterThan(ofLease)
     slow.open()
   })
 })

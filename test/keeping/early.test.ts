@@ -30,7 +30,7 @@ it.each(Object.keys(signs))('%s postpones the backstop within minutes, and lifti
   const box = await e.box(hours(4))
   const lift = await signs[sign](e, box)
   await e.pass(3)
-  const postponed = sign === 'a hold' ? 365 * 24 : 24
+  const postponed = { 'a hold': 365 * 24, 'a freeze': 7 * 24 }[sign] ?? 24
   expect(await hoursLeft(e, box)).toBe(postponed)
   expect(await answer(e, box.lease.id, 'then')).toContainEqual(
     expect.stringContaining('Without a running coordinator, it would be destroyed'),
@@ -85,7 +85,7 @@ it('a freeze postpones the nearest deadline first, and also that of a later leas
   await signs['a freeze'](e)
   await e.pass(1)
   expect(moved).toEqual([1, 2, 0].map((at) => boxes[at].machine))
-  expect(await hoursLeft(e, await e.box(hours(1)))).toBe(24)
+  expect(await hoursLeft(e, await e.box(hours(1)))).toBe(7 * 24)
 })
 
 it.each([true, false])('a label that was read (%s) counts although the rest of the group cannot be read', async (isLabelled) => {

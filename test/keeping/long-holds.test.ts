@@ -1,7 +1,8 @@
-/** A hold moves the backstop to its own end, also while the database may be a copy. */
+/** A hold, freeze or retention moves the backstop far ahead, and by a day while the database may be a copy. */
 import { describe, expect, it } from 'vitest'
-import { addHold, removeHold } from '../../src/engine/admin/index.ts'
+import { addFreeze, addHold, removeHold } from '../../src/engine/admin/index.ts'
 import { extendLease } from '../../src/engine/leases/extend.ts'
+import { releaseLease } from '../../src/engine/leases/index.ts'
 import { freeze } from '../../src/store/holds.ts'
 import { elapse } from '../support/elapse.ts'
 import { root } from '../support/engine.ts'
@@ -33,7 +34,9 @@ const leased = async (input = short) => {
 describe('a hold', () => {
   it.each([
     ['a hold for a week', true, (e, lease) => holdFor(e, lease, week)],
-    ['a retention', false, retain],
+    ['a retention', true, (e, lease) => retain(e, lease).then(() => e.pass(1))],
+    ['a freeze', true, (e) => addFreeze(e.engine.context, root, { reason: 'incident' }).then(() => e.pass(1))],
+    ['nothing', false, () => {}],
   ])('outlasts a weekend without the coordinator (%s: %s)', async (_sign, survives, keep) => {
     const { e, box, lease } = await leased()
     await keep(e, lease)
@@ -88,6 +91,39 @@ describe('a hold', () => {
   })
 })
 
+describe('a retention', () => {
+  it('postpones the backstop by a year, and gives it back to a hold when it ends', async () => {
+    const { e, lease, hoursLeft } = await leased()
+    await holdFor(e, lease, 72)
+    await retain(e, lease)
+    await e.pass(1)
+    expect(await hoursLeft()).toBe(365 * 24)
+    await releaseLease(e.engine.context, root, lease.id, { delete: true })
+    await e.pass(120, 60)
+    expect(await hoursLeft()).toBe(71)
+  })
+
+  it('restores the backstop when it ends and the deletion fails', async () => {
+    const { e, box, lease } = await leased()
+    await retain(e, lease)
+    await e.pass(1)
+    e.cloud.addFault({ operation: 'delete', effect: 'error-before', count: null, lengthMs: null, page: null, location: null, kind: null })
+    await releaseLease(e.engine.context, root, lease.id, { delete: true })
+    await e.pass(30, 10)
+    expect(e.exists(box.machine)).toBe(true)
+    await e.pass(180, 30)
+    expect(e.exists(box.machine)).toBe(false)
+  })
+})
+
+it('a freeze postpones the backstop by seven days at a time', async () => {
+  const { e, hoursLeft } = await leased()
+  await addFreeze(e.engine.context, root, { reason: 'incident' })
+  await e.pass(1)
+  await e.pass(48 * 60, 24 * 60)
+  expect(await hoursLeft()).toBe(week)
+})
+
 describe('a coordinator whose database may be a copy', () => {
   const block = async (e) => {
     const stop = { scope: '*', code: 'elsewhere', why: 'promoted', evidence: '{}', since_at: (await e.store.now()) + 1 }
@@ -97,13 +133,13 @@ describe('a coordinator whose database may be a copy', () => {
   it.each([
     ['a hold', 24, (e, lease) => holdFor(e, lease, week)],
     ['a freeze', 24, freezeAll],
-    ['a retention', 0, retain],
+    ['a retention', 24, retain],
   ])('for %s, leaves %i hours', async (_sign, hours, keep) => {
     const { e, lease, hoursLeft } = await leased()
     await block(e)
     await keep(e, lease)
     await e.pass(13)
-    expect([await hoursLeft(), await codes(e)]).toEqual([hours, hours === 0 ? ['backstop-due'] : []])
+    expect([await hoursLeft(), await codes(e)]).toEqual([hours, []])
   })
 
   it.each(['can', 'cannot'])('never shortens the backstop of a machine that it %s read', async (reads) => {

@@ -2,12 +2,14 @@
 import { errorText } from '../../lib/redact.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import { stopForPossibleCopy, type Stop } from '../../model/installation/stop.ts'
+import { LifespanError } from '../../model/provision/lifespan.ts'
 import type { Provider, ResourceIdentity, UpdateOutcome } from '../../providers/contract.ts'
 import { attemptsOf, recordBackstop } from '../../store/attempts.ts'
 import { lockedNow, type QueueTable } from '../../store/due.ts'
 import { recheckBox } from '../../store/fleets.ts'
 import { readInstallation } from '../../store/installation.ts'
 import { instancesByIds } from '../../store/instances.ts'
+import { leaseById } from '../../store/leases.ts'
 import { readObstacles, stopsAmong } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
 import { watchNow } from '../../store/watch.ts'
@@ -16,7 +18,7 @@ import { isLockValid, type RowLock } from '../pipeline/index.ts'
 import { fallbackTiming } from '../../model/provision/timing.ts'
 import { callProvider } from './call.ts'
 import { expiryTime } from '../../store/expiry-time.ts'
-import { readHeldLifetime, recordedTargets } from './held-lifetime.ts'
+import { readKeptLifetime, recordedTargets } from './held-lifetime.ts'
 
 /** How long after its lease's TTL a box ends itself, so that the coordinator's removal comes first. */
 export const backstopSeconds = (provider: Pick<Provider, 'backstopSeconds'>): number =>
@@ -34,19 +36,22 @@ export interface Backstop {
   table: QueueTable
   /** The backstop's loop postpones it, and has already counted the holds. See also `RearmContext`. */
   outranks?: true
-  /** The call only delays the backstop, for a hold or freeze, so it is allowed while this database may be a copy. */
+  /** The call only delays the backstop, for a hold, freeze or retention, so it is allowed while this database may be a copy. */
   onlyDelays?: boolean
   /** The backstop's loop moves it back. */
   restores?: true
   /** Receives the provider's reason if the call fails. */
   onError?: (why: string) => void
+  /** Receives the box's last possible deadline, in ms, if the result is `limited`. */
+  onLimit?: (at: number) => void
 }
 
 /**
+ * - `limited`: the provider's maximum lifespan ends the box sooner. That deadline is recorded.
  * - `stopped`: another copy of the database may be using the box, so its backstop is left unchanged.
  * - `none`: the provider cannot move a backstop.
  */
-export type Moved = 'moved' | 'failed' | 'stopped' | 'none'
+export type Moved = 'moved' | 'limited' | 'failed' | 'stopped' | 'none'
 
 /**
  * `order` ranks competing updates by the instance's fence, which grows with each holder; null: the lock was lost. It is offset by the time
@@ -108,12 +113,17 @@ const tryRearm = async (context: EngineContext, backstop: Backstop, lifetimeSeco
   } catch (error) {
     if (!answered) void moving?.catch(() => {}).then(() => afterLate(context, backstop))
     backstop.onError?.(errorText(error))
+    if (error instanceof LifespanError) {
+      await context.store.write((tx) => recordBackstop(tx, backstop, { backstop_at: error.at }))
+      backstop.onLimit?.(error.at)
+      return 'limited'
+    }
     context.log.warn({ box: identity.nativeId, error: errorText(error) }, 'could not extend the backstop TTL of a box')
     return 'failed'
   }
 }
 
-/** @returns the shortest lifetime that the recorded holds allow, in seconds, and the attempt if a sign keeps its machine */
+/** @returns the shortest lifetime that the recorded holds, freezes and retention allow, in seconds, and the attempt if a sign keeps its machine */
 const readKept = async (
   { store }: EngineContext,
   { instanceId, identity }: Backstop,
@@ -123,12 +133,14 @@ const readKept = async (
     const [instance] = await instancesByIds(session, [instanceId])
     const attempt = (await attemptsOf(session, [instanceId])).find((one) => one.immutable_id === identity.immutableId)
     if (!instance || !attempt) return { seconds: 0, attemptIds: [] }
-    const seconds = await readHeldLifetime(session, recordedTargets(instance, attempt), now)
+    const lease = instance.lease_id === null ? undefined : await leaseById(session, instance.lease_id)
+    const isRetained = lease?.release_deletes === 0 && instance.attempt_id === attempt.id
+    const seconds = await readKeptLifetime(session, { target: recordedTargets(instance, attempt), isRetained }, now)
     return { seconds, attemptIds: attempt.kept_since === null ? [] : [attempt.id] }
   })
 }
 
-/** By default, sets the backstop to 24 h from now, but never to before the end of a hold. A failure is logged, and the next run retries. */
+/** By default, sets the backstop to 24 h from now, but never to less than `readKeptLifetime`. A failure is logged, and the next run retries. */
 export const rearm = async (context: EngineContext, backstop: Backstop, lifetimeSeconds = retainSeconds): Promise<Moved> => {
   const kept = backstop.outranks ? null : await readKept(context, backstop)
   const seconds = Math.max(lifetimeSeconds, kept?.seconds ?? 0)

@@ -40,7 +40,7 @@ import { callProvider, noOutcome } from '../backends/call.ts'
 import { recordKept } from './kept.ts'
 import { backstopOf, restoreBackstop, shortenBackstop, type Look } from './restore.ts'
 import { expiryTime } from '../../store/expiry-time.ts'
-import { readHeldLifetime } from '../backends/held-lifetime.ts'
+import { readKeptLifetime } from '../backends/held-lifetime.ts'
 import { stopForPossibleCopy } from '../../model/installation/stop.ts'
 import { isHeldOrFrozen } from '../../model/removal/blocks.ts'
 import { readObstacles, stopsAmong } from '../../store/obstacles.ts'
@@ -90,6 +90,7 @@ const labelSaved = async (look: Look, { members }: Keeping, signs: readonly Sign
 /** What a hold on the machine may name. Unless the whole group was read, a member may be missing. */
 interface Covered {
   target: Keeping['target']
+  isRetained: boolean
   isWhole: boolean
 }
 
@@ -100,34 +101,41 @@ interface Postponement {
   onlyDelays: boolean
 }
 
-const planPostponement = (look: Look, { target, isWhole }: Covered, shownAt: number | undefined): Promise<Postponement> =>
+const planPostponement = (look: Look, covered: Covered, shownAt: number | undefined): Promise<Postponement> =>
   look.context.store.read(async (session) => {
     const { provider, attempt, machine, lease, now } = look
+    const { target, isRetained, isWhole } = covered
     const renewal = lease && isLive(lease.state) && !look.removal ? holdBackstopSeconds(provider) : retainSeconds
-    const seconds = Math.max(renewal, await readHeldLifetime(session, target, now))
+    const seconds = Math.max(renewal, await readKeptLifetime(session, covered, now))
     const obstacles = await readObstacles(session, now)
     if (stopForPossibleCopy({ scope: machine.scope, at: attempt.opened_at }, stopsAmong(obstacles)) === null)
       return { seconds, mayShorten: isWhole, onlyDelays: false }
     // A backstop that only stops its machine is not recorded. If it is not shown either, it may already last as long as the hold.
     const isKnown = shownAt !== undefined || provider.backstop === 'destroys'
-    const onlyDelays = isHeldOrFrozen(target, obstacles.holds, obstacles.frozenScopes)
+    const onlyDelays = isRetained || isHeldOrFrozen(target, obstacles.holds, obstacles.frozenScopes)
     return { seconds: isKnown ? renewal : seconds, mayShorten: false, onlyDelays }
   })
 
-/** @returns whether the machine now shows a postponed deadline, or has no backstop to postpone */
-const postpone = async (look: Look, covered: Covered, before: FoundResource | undefined): Promise<'moved' | 'failed' | 'impossible'> => {
+/** `moved`: the machine now shows a postponed deadline. `limitAt`: it moved only to the end of the provider's maximum lifespan. */
+type Postponed = 'moved' | 'failed' | 'impossible' | { limitAt: number }
+
+const postpone = async (look: Look, covered: Covered, before: FoundResource | undefined): Promise<Postponed> => {
   const { context, provider, machine, config, now, signal } = look
   if (provider.rearm === undefined) return 'impossible'
   const { seconds, mayShorten, onlyDelays } = await planPostponement(look, covered, before?.backstopAt)
   const wanted = expiryTime(context.store, now) + seconds * 1000
   const current = before?.backstopAt ?? (mayShorten ? null : recordedDeadline(provider, look))
-  const write = () => rearm(context, { ...backstopOf(look), outranks: true, onlyDelays }, seconds)
+  let unmoved: Postponed = 'failed'
+  const onLimit = (limitAt: number): void => {
+    unmoved = { limitAt }
+  }
+  const write = () => rearm(context, { ...backstopOf(look), outranks: true, onlyDelays, onLimit }, seconds)
   if (current !== null && current >= wanted) {
     // If this fails, the machine is still safe, and the next look tries again.
     if (mayShorten && current > wanted + keptLookMs) await write()
     return 'moved'
   }
-  if ((await write()) !== 'moved') return 'failed'
+  if ((await write()) !== 'moved') return unmoved
   if (before?.backstopAt === undefined) return 'moved'
   const read = await callProvider(provider, `reading ${machine.nativeId}`, { signal, ifThrottled: 'defer', failed: noOutcome }, (call) =>
     provider.read(machine, config, { ...call, skipsDependents: true }),
@@ -157,6 +165,13 @@ const clearUnmoved = async ({ context, attempt }: Look, backstop: 'moved' | null
     await updateAttempt(tx, attempt.id, { backstop })
     await resolveAbout(tx, 'instance', [attempt.instance_id], 'backstop-due')
   })
+}
+
+const reportLimit = async (look: Look, signs: readonly Sign[], at: number): Promise<Looked> => {
+  const { context, machine, removal, now } = look
+  const unmoved = { name: machine.nativeId, at, retried: false }
+  if (signs.length > 0 || removal) await context.store.write((tx) => recordUnmoved(tx, look, unmoved))
+  return { nextAt: Math.min(nextLookAt(at, now), now + keptLookMs), unmoved }
 }
 
 /** The checks of leased and pooled machines, the removals and the sweeps notice an absence themselves. A blocked removal makes no reads. */
@@ -220,8 +235,9 @@ const lookAt = async (look: Look): Promise<Looked> => {
   // A pool's box that is newer than a backup has a backstop, even if it shows no deadline.
   const hasBackstop =
     provider.backstop !== 'none' && (earliest !== Infinity || (isNewerThanBackup(attempt) && provider.rearm !== undefined))
-  const outcome = hasBackstop ? await postpone(look, { target: keeping.target, isWhole }, found) : 'moved'
-  // A deadline that is over a day away can wait an hour. A provider's maximum lifespan may never allow the hold's.
+  const outcome = hasBackstop ? await postpone(look, { ...keeping, isWhole }, found) : 'moved'
+  if (typeof outcome === 'object') return reportLimit(look, signs, outcome.limitAt)
+  // A deadline that is over a day away can wait an hour.
   const isDistant = earliest !== Infinity && earliest > now + holdBackstopSeconds(provider) * 1000
   const nextAt = outcome === 'failed' && !isDistant ? retryLookAt(earliest, now) : now + keptLookMs
   if (outcome === 'moved' || !backstopDestroys(provider, attempt)) {

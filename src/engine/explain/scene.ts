@@ -1,7 +1,7 @@
 /** What decides the fate of a ref's resources now, besides their own records: blocks, problems of the account, and the backstop. */
 import { sql } from 'kysely'
 import { iso } from '../../lib/iso-time.ts'
-import { endOfBlocks, postponesBackstop, type Backstop, type Blocker, type Cause } from '../../model/explain/forecast.ts'
+import { postponesBackstop, type Backstop, type Blocker, type Cause } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
 import { idleLifeMs } from '../../model/fleet/index.ts'
 import type { Ref } from '../../model/ids.ts'
@@ -19,7 +19,7 @@ import { activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
 import { isInState } from '../../store/removals.ts'
 import type { StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
-import { firesWithinMs, heldLifetimeSeconds, keptLookMs, restoredDeadline } from '../../model/keeping/backstop.ts'
+import { firesWithinMs, heldLifetimeSeconds, keptLifetimeSeconds, keptLookMs, restoredDeadline } from '../../model/keeping/backstop.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
 import { backstopDestroys, recordedDeadline } from '../keeping/deadline.ts'
@@ -187,7 +187,7 @@ export const backstopOf = (
   now: number,
   blocks: readonly Blocker[] = [],
 ): Omit<Backstop, 'isPostponed'> | undefined => {
-  const { attempt, instance } = records
+  const { attempt, instance, lease } = records
   if (!provider || !attempt || attempt.backstop === 'off' || (attempt.machine_ended_at !== null && attempt.outcome === 'bound'))
     return undefined
   if (attempt.power === 'stopped' && !provider.backstopEndsStopped) return undefined
@@ -199,8 +199,10 @@ export const backstopOf = (
   if (at === null) return undefined
   const moves = provider.rearm !== undefined && attempt.backstop !== 'fixed'
   const originalAt = recordedDeadline(provider, { ...records, attempt: undefined }) ?? undefined
+  const isRetained = lease?.release_deletes === 0 && instance?.attempt_id === attempt.id
   const backstop = {
     at,
+    isRetained,
     originalAt,
     latestAt: isPooled ? now + poolLifeMs : undefined,
     moves,
@@ -210,8 +212,10 @@ export const backstopOf = (
   if (!moves || attempt.kept_since === null) return backstop
   // A backstop that only stops its machine is postponed at every look too, but its new deadline is not recorded.
   const lookedAt = Math.max(attempt.kept_since, now - keptLookMs)
-  const holds = blocks.some(({ kind }) => kind === 'stop') ? [] : blocks.filter((one) => one.kind === 'hold' && postponesBackstop(one))
-  const seconds = Math.max(retainSeconds, heldLifetimeSeconds(endOfBlocks(holds), lookedAt))
+  const orders = blocks.filter(postponesBackstop)
+  const heldSeconds = orders.filter(({ kind }) => kind === 'hold').map(({ until }) => heldLifetimeSeconds(until ?? Infinity, lookedAt))
+  const keptSeconds = keptLifetimeSeconds({ heldSeconds, isRetained, isFrozen: orders.some(({ kind }) => kind === 'freeze') })
+  const seconds = blocks.some(({ kind }) => kind === 'stop') ? retainSeconds : Math.max(retainSeconds, keptSeconds)
   return {
     ...backstop,
     restoredAt: originalAt === undefined ? undefined : restoredDeadline(originalAt, now),

@@ -67,7 +67,7 @@ export const holdMachines = async (tx: Tx, { held }: AdoptedMachines): Promise<v
     const { instance_id: instanceId, project, ref } = machine.attempt
     await holdAsPossiblyKept(tx, { type: 'instance', id: instanceId, name: machine.instance?.name ?? ref }, project, why)
   }
-  // Only holds and freezes postponed backstops during the stop, and by a day at most.
+  // Only holds, freezes and retentions postponed backstops during the stop, and by a day at most.
   const attemptIds = (await watchedAttempts(tx, null)).map(({ id }) => id)
   await watchNow(tx, attemptIds)
 }

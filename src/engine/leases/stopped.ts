@@ -1,6 +1,7 @@
 /** Starts a stopped box again, or opens its files for reading. Both modes use it. */
 import { errorText } from '../../lib/redact.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
+import { longestLifetimeSeconds } from '../../model/keeping/backstop.ts'
 import { isExpired } from '../../model/lease/clocks.ts'
 import { decideHeartbeat } from '../../model/lease/index.ts'
 import { type Contents, keepsFiles, notStarted, stoppedOf, type Wake } from '../../model/lease/stopped.ts'
@@ -18,7 +19,7 @@ import type { Actor } from '../actor.ts'
 import { type EngineContext, isSkipped, providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { leaseToken } from '../identity/lease-token.ts'
-import { holdBackstopSeconds, holdTargetOf } from '../keeping/deadline.ts'
+import { holdTargetOf } from '../keeping/deadline.ts'
 import { withTiming } from '../backends/timing.ts'
 import { callProvider } from '../backends/call.ts'
 import { refreshAccess } from './access.ts'
@@ -103,7 +104,7 @@ export const restartAtCoordinator = async (context: EngineContext, box: LeasedBo
   const hasToken = instance.fleet === null && !withholdsToken(lease.labels)
   return startBox(context, box, {
     secretEnvironment: hasToken ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
-    ...(isRetained && { lifetimeSeconds: holdBackstopSeconds(withTiming(providerOf(context, lease.provider), box.config)) }),
+    ...(isRetained && { lifetimeSeconds: longestLifetimeSeconds }),
   })
 }
 

@@ -130,6 +130,7 @@ export interface Backstop {
   postponedTo?: number | undefined
   /** The coordinator keeps postponing it, for a cause other than a hold or freeze. */
   isPostponed: boolean
+  isRetained?: boolean
   isOrphan?: boolean
   /** The members that a read shows to outlast the machine. */
   outlasting?: readonly string[] | undefined
@@ -222,8 +223,8 @@ const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]
   if (backstop === undefined) return []
   const { at, onlyStops, restoredAt = at, originalAt = at, postponedTo = at } = backstop
   const timer = { dueAt: Math.min(at, restoredAt), latest: Math.max(at, backstop.latestAt ?? at) + firesWithinMs, onlyStops }
-  // While its database could be a copy, the coordinator postpones a backstop only for a hold or freeze.
-  const isStopped = blocks.some(({ kind }) => kind === 'stop')
+  // While its database could be a copy, the coordinator postpones a backstop only for a hold, freeze or retention.
+  const isStopped = !backstop.isRetained && blocks.some(({ kind }) => kind === 'stop')
   const postponedUntil = backstop.isPostponed && !isStopped ? Infinity : endOfBlocks(blocks.filter(postponesBackstop))
   const isPostponed = backstop.moves && postponedUntil > -Infinity
   const isTooLate = ends.some(({ latest }) => latest !== null && (isPostponed || latest <= timer.dueAt))

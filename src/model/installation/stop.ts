@@ -51,8 +51,8 @@ const leftTo = 'the fork of this database: it belongs to installation'
 export const isLeftByFork = (by: string): boolean => by.startsWith(leftTo)
 
 /**
- * The stop under which another database may have leased or deleted this box, so that it must not be leased here, and only a hold or freeze
- * postpones its backstop. Null if there is none, or the box was created after it. The stop's own millisecond counts as before it.
+ * The stop under which another database may have leased or deleted this box, so that it must not be leased here, and only a hold, freeze or
+ * retention postpones its backstop. Null if there is none, or the box was created after it. The stop's own millisecond counts as before it.
  * @param made `at` is in ms; an unknown `scope` matches any stop
  */
 export const stopForPossibleCopy = (made: { scope: string | null; at: number }, stops: readonly Stop[]): string | null =>

@@ -40,10 +40,28 @@ export const keptLookMs = 3_600_000
  */
 export const restoredDeadline = (original: number, now: number): number => (original > now + 2 * lookAheadMs ? original : now + keptLookMs)
 
-const yearMs = 365 * 86_400_000
+/** The furthest that a backstop is postponed. */
+export const longestLifetimeSeconds = 365 * 86_400
+/** A freeze covers every machine of an account, so a coordinator that is lost under one must not leave them all billed for a year. */
+const frozenLifetimeSeconds = 7 * 86_400
 
 /** How long a held machine's backstop runs: until an hour after the hold's end, and at most a year. */
-export const heldLifetimeSeconds = (holdEnd: number, now: number): number => Math.ceil(Math.min(holdEnd + keptLookMs - now, yearMs) / 1000)
+export const heldLifetimeSeconds = (holdEnd: number, now: number): number =>
+  Math.min(Math.ceil((holdEnd + keptLookMs - now) / 1000), longestLifetimeSeconds)
+
+/** What people have told Leasehold about keeping a machine. */
+export interface KeepOrders {
+  /** The `heldLifetimeSeconds` of each hold. */
+  heldSeconds: readonly number[]
+  isRetained: boolean
+  isFrozen: boolean
+}
+
+/** How long the machine's backstop must run, in seconds; 0 without an order. */
+export const keptLifetimeSeconds = ({ heldSeconds, isRetained, isFrozen }: KeepOrders): number => {
+  if (isRetained) return longestLifetimeSeconds
+  return Math.max(isFrozen ? frozenLifetimeSeconds : 0, ...heldSeconds)
+}
 
 /** A failed postponement is retried sooner as the deadline nears. */
 export const retryLookAt = (deadline: number, now: number): number =>

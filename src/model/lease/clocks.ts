@@ -4,7 +4,7 @@ export const defaultTtlSeconds = 5400
 export const defaultIdleSeconds = 1800
 /** The maximum for both the TTL and the idle timeout. */
 export const capSeconds = 86_400
-/** How long a retained box is kept before a reminder, and how long its backstop runs after the coordinator last moved it. */
+/** How long a retained box is kept before a reminder, and the shortest time by which the coordinator postpones a backstop. */
 export const retainSeconds = 86_400
 /** An idle deadline that passed during downtime is moved to this long after the restart. */
 const downtimeExtensionSeconds = 120

@@ -1,5 +1,6 @@
 /** Changes to the TTL and the labels of a sandbox. */
 import { isDirect } from '../../model/direct/labels.ts'
+import { LifespanError } from '../../model/provision/lifespan.ts'
 import type { RearmContext, RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import type { Daytona } from './client.ts'
 import { locate } from './read.ts'
@@ -17,9 +18,6 @@ const setTtl = async ({ send, config }: Daytona, { id }: Described, minutes: num
   return at < wanted - (config.marginSeconds + config.callDeadlineSeconds) * 1000 ? at : null
 }
 
-const limitError = (at: number): Error =>
-  new Error(`the organization's maximum lifespan will destroy the sandbox at ${new Date(at).toISOString()}. Copy its data before then`)
-
 /** Daytona has no conditional write, so this only ever postpones the TTL: a late call then cannot shorten a later holder's time. */
 export const rearm = async (daytona: Daytona, resource: ResourceIdentity, seconds: number, context: RearmContext): Promise<void> => {
   const seen = await locate(daytona, resource)
@@ -28,7 +26,7 @@ export const rearm = async (daytona: Daytona, resource: ResourceIdentity, second
   const at = destroyedAt(seen.sandbox)
   if (at === Infinity ? context.onlyIfArmed : at >= Date.now() + seconds * 1000) return
   const limit = await setTtl(daytona, seen.sandbox, Math.max(1, Math.ceil(seconds / 60)))
-  if (limit !== null) throw limitError(limit)
+  if (limit !== null) throw new LifespanError(limit)
 }
 
 export const relabel = async (daytona: Daytona, resource: ResourceIdentity, request: RelabelRequest): Promise<RelabelOutcome> => {
@@ -43,7 +41,7 @@ export const relabel = async (daytona: Daytona, resource: ResourceIdentity, requ
   const labels = { ...sandbox.labels, ...request.labels }
   // The TTL goes first, so that the labels never promise more time than Daytona allows.
   const limit = await setTtl(daytona, sandbox, guardMinutes(daytona.config, labels, request.nowMs))
-  if (limit !== null && !request.evenIfLimited) throw limitError(limit)
+  if (limit !== null && !request.evenIfLimited) throw new LifespanError(limit)
   await daytona.send('write', ({ sandboxes }) => sandboxes.replaceLabels(sandbox.id, { labels }))
   return { kind: 'moved', ...(limit !== null && { destroyedAt: limit }) }
 }

@@ -117,13 +117,14 @@ const isAccountedFor = ({ database, cloud, now }: World, queue: Awaited<ReturnTy
   return inUse.length + holds.length + orphanHolds.length > 0 || isKeptByPerson || isQueued
 }
 
-/** A freeze, or a hold without an end, moves the backstop of a machine that it covers a year ahead. */
+/** A freeze, a retention, or a hold without an end moves the backstop of a machine that it covers up to a year ahead. */
 const hadEndlessHold = `exists (select 1 from holds h where h.until_at is null and coalesce(h.removed_at, ?2) >= attempts.opened_at
     and (h.target_type = 'project' or h.target_id in (select lease_id from instances where id = attempts.instance_id)
       or h.target_id in (select json_extract(parents, '$.lease') from ledger where ref = attempts.ref)
       or h.target_id like '%/' || attempts.native_id
       or h.target_id in (select target_id from findings where attempt_id = attempts.id)
       or h.target_id like '%/' || json_extract(attempts.orphan, '$.nativeId')))
+  or exists (select 1 from leases where retained_at is not null and instance_id = attempts.instance_id)
   or exists (select 1 from freezes) or exists (select 1 from events where code = 'freeze.removed' and at >= attempts.opened_at)`
 
 /** Finds times before ?1 or after ?2 in all time columns. A deadline may be in the future, up to ?3. */
