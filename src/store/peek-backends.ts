@@ -9,11 +9,9 @@ export type StoredBackend = Pick<BackendRow, 'project' | 'name' | 'provider' | '
 const query = 'select project, name, provider, config, scope from backends where deleted_at is null order by project'
 
 const fromPostgres = async (url: string): Promise<StoredBackend[]> => {
-  const [{ default: pg }, { connectionString }] = await Promise.all([import('pg'), import('./postgres/connect.ts')])
-  const client = new pg.Client({ connectionString: connectionString(new URL(url)), connectionTimeoutMillis: 10_000, query_timeout: 10_000 })
-  client.on('error', () => {})
+  const [{ openClient }, { transportOf }] = await Promise.all([import('./postgres/connect.ts'), import('./postgres/transport.ts')])
+  const client = await openClient(transportOf(new URL(url)), { connectionTimeoutMillis: 10_000, query_timeout: 10_000 })
   try {
-    await client.connect()
     return (await client.query<StoredBackend>(query)).rows
   } finally {
     await client.end()

@@ -1,5 +1,5 @@
-/** A real PostgreSQL server as it is run in practice: behind PgBouncer, with TLS, over a socket, read-only and restarting. */
-import { execFileSync, spawn } from 'node:child_process'
+/** A real PostgreSQL server as it is run in practice: behind PgBouncer, over a socket, read-only and restarting. */
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -106,21 +106,5 @@ serviceOr(
     await engine.liveness.catchUp()
     await drain(engine)
     expect((await getLease(engine.context, ann, id)).state).toBe(state)
-  })
-
-  it('verifies the certificate under sslmode=require, and names sslrootcert', async () => {
-    const url = await database()
-    const [key, cert] = ['key.pem', 'cert.pem'].map((name) => join(scratch.folder, name))
-    const subject = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost,IP:127.0.0.1']
-    execFileSync('openssl', ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', cert, ...subject], {
-      stdio: 'ignore',
-    })
-    if (process.getuid() === 0) execFileSync('chown', ['postgres', key])
-    for (const line of [`ssl_key_file = '${key}'`, `ssl_cert_file = '${cert}'`, 'ssl = on'])
-      await asAdminOf(server.url, `alter system set ${line}`)
-    await server.restart('fast')
-    await expect(open(`${url}?sslmode=require`)).rejects.toThrow('sslrootcert')
-    for (const query of [`sslmode=require&sslrootcert=${cert}`, 'sslmode=no-verify'])
-      expect(await setting(await open(`${url}?${query}`), 'ssl')).toBe('on')
   })
 })

@@ -1,15 +1,6 @@
-/** Prepares connections to PostgreSQL: the URL, session settings, and checks at startup. */
-import pg from 'pg'
-
-/**
- * The driver verifies the certificate under every `sslmode` that uses TLS, and warns about it on stderr. Naming the mode that it really applies
- * keeps the verification and avoids the warning.
- */
-export const connectionString = (url: URL): string => {
-  const { searchParams: given } = url
-  const isImplied = !given.has('uselibpqcompat') && ['prefer', 'require', 'verify-ca'].includes(given.get('sslmode') ?? '')
-  return isImplied ? url.href.replace(/([?&]sslmode=)[\w-]+/, '$1verify-full') : url.href
-}
+/** Prepares connections to PostgreSQL: session settings, and checks at startup. */
+import type pg from 'pg'
+import type { Transport } from './transport.ts'
 
 /**
  * Set after connecting, because poolers reject startup options and the URL may have its own.
@@ -22,16 +13,28 @@ export const applySettings = async (client: pg.ClientBase): Promise<void> =>
     'set idle_in_transaction_session_timeout = 10000; set lock_timeout = 15000; set random_page_cost = 1.1; set enable_seqscan = off; set jit = off',
   ))
 
+/** A connection of its own, outside the pool. */
+export const openClient = (transport: Transport, config: pg.ClientConfig): Promise<pg.Client> =>
+  transport.withFallback(async () => {
+    const client = new transport.Client(config).on('error', () => {})
+    try {
+      await client.connect()
+      return client
+    } catch (error) {
+      await client.end().catch(() => {})
+      throw error
+    }
+  })
+
 const backendOf = async (client: pg.Client): Promise<number | undefined> =>
   (await client.query<{ pid: number }>('select pg_backend_pid() as pid')).rows[0]?.pid
 
 /** Behind a pooler in transaction mode, two clients share server processes or one client changes between them. */
-const sharesBackends = async (first: pg.Client, config: pg.ClientConfig): Promise<boolean> => {
+const sharesBackends = async (first: pg.Client, transport: Transport, config: pg.ClientConfig): Promise<boolean> => {
   const own = await backendOf(first)
   if (own === (first as pg.Client & { processID?: number }).processID) return false
-  const second = new pg.Client(config).on('error', () => {})
+  const second = await openClient(transport, config)
   try {
-    await second.connect()
     for (let round = 0; round < 3; round++) if ((await backendOf(second)) === own || (await backendOf(first)) !== own) return true
     return false
   } finally {
@@ -41,14 +44,22 @@ const sharesBackends = async (first: pg.Client, config: pg.ClientConfig): Promis
 
 const certificateCodes = /CERT|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER/
 
-/** Connects the client. @throws with a remedy for an unverified certificate or a pooler in transaction mode */
-export const connectChecked = async (client: pg.Client, config: pg.ClientConfig): Promise<void> => {
-  await client.connect().catch((error: NodeJS.ErrnoException) => {
+/** @throws with a remedy for an unverified certificate or a pooler in transaction mode */
+export const connectChecked = async (transport: Transport, config: pg.ClientConfig): Promise<pg.Client> => {
+  const client = await openClient(transport, config).catch((error: NodeJS.ErrnoException) => {
     if (!certificateCodes.test(error.code ?? '')) throw error
-    const remedy = 'add sslrootcert=/path/to/ca.pem to the URL, or use sslmode=no-verify to skip the check'
+    const remedy = 'set sslrootcert=/path/to/ca.pem in the URL, or use only sslmode=no-verify to skip the check'
     throw new Error(`cannot verify the server's certificate (${error.message}): ${remedy}`, { cause: error })
   })
-  if (await sharesBackends(client, config))
-    throw new Error('the connection pooler is in transaction or statement mode: use pool_mode = session, or connect to PostgreSQL directly')
-  await applySettings(client)
+  try {
+    if (await sharesBackends(client, transport, config))
+      throw new Error(
+        'the connection pooler is in transaction or statement mode: use pool_mode = session, or connect to PostgreSQL directly',
+      )
+    await applySettings(client)
+    return client
+  } catch (error) {
+    await client.end().catch(() => {})
+    throw error
+  }
 }

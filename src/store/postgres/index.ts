@@ -4,9 +4,10 @@ import { parsePostgresUrl } from '../../lib/postgres-url.ts'
 import { kyselyOn } from '../connection.ts'
 import { migrateWithin } from '../migrate.ts'
 import { isDatabaseUnavailable } from '../unavailable.ts'
-import { applySettings, connectChecked, connectionString } from './connect.ts'
+import { applySettings, connectChecked } from './connect.ts'
 import { postgresNews } from './notifications.ts'
 import { outdated, queryPrepared } from './prepared.ts'
+import { type Transport, transportOf } from './transport.ts'
 import { postgresClock } from '../time.ts'
 import type { Migration } from '../migrations/migration.ts'
 import type { Db, News, Session, Store, Tx } from '../store.ts'
@@ -46,6 +47,7 @@ class PostgresStore implements Store {
   readonly description: string
   readonly news: News
   readonly #pool: pg.Pool
+  readonly #transport: Transport
   readonly #config: pg.ClientConfig
   readonly #dbs = new WeakMap<pg.ClientBase, Db>()
   readonly #underWay = new Set<Promise<unknown>>()
@@ -57,25 +59,19 @@ class PostgresStore implements Store {
     const parsed = parsePostgresUrl(url)
     if (parsed === null) throw new Error('the database URL is not valid')
     this.description = `PostgreSQL database ${parsed.pathname.slice(1)} at ${parsed.searchParams.get('host') ?? (parsed.host || 'a local socket')}`
-    const address = connectionString(parsed)
-    this.#config = { connectionString: address, types, connectionTimeoutMillis: connectMs, keepAlive: true, application_name: 'leasehold' }
+    this.#transport = transportOf(parsed)
+    const { Client } = this.#transport
+    this.#config = { types, connectionTimeoutMillis: connectMs, keepAlive: true, application_name: 'leasehold' }
     // oxlint-disable-next-line typescript/no-misused-promises -- the pool awaits this hook, although its type says void
-    this.#pool = new pg.Pool({ ...this.#config, max: connections, query_timeout: unansweredMs, onConnect: applySettings })
-    this.news = postgresNews(address, (text, values) => this.#track(() => this.#pool.query(text, values)))
+    this.#pool = new pg.Pool({ ...this.#config, Client, max: connections, query_timeout: unansweredMs, onConnect: applySettings })
+    this.news = postgresNews(Client, (text, values) => this.#query(text, values))
     // Without listeners, a lost connection would end the process. The pool replaces it on the next use.
     this.#pool.on('error', () => {})
     this.#pool.on('connect', (client) => void client.on('error', () => {}))
   }
 
   async migrate(migrations?: readonly Migration[]): Promise<void> {
-    const client = new pg.Client(this.#config)
-    client.on('error', () => {})
-    try {
-      await connectChecked(client, this.#config)
-    } catch (error) {
-      await client.end().catch(() => {})
-      throw error
-    }
+    const client = await connectChecked(this.#transport, this.#config)
     try {
       const { rows } = await client.query<{ server_version_num: string }>('show server_version_num')
       const version = Number(rows[0]?.server_version_num)
@@ -114,11 +110,18 @@ class PostgresStore implements Store {
     return running
   }
 
-  now(): Promise<number> {
-    return this.#track(async () => {
-      const { rows } = await this.#pool.query<{ now: number }>(clockText)
-      return (rows[0] as { now: number }).now
-    })
+  /** Only for statements that may be repeated. */
+  #query(text: string, values?: unknown[]): Promise<pg.QueryResult> {
+    return this.#track(() => this.#transport.withFallback(() => this.#pool.query(text, values)))
+  }
+
+  #connect(): Promise<pg.PoolClient> {
+    return this.#transport.withFallback(() => this.#pool.connect())
+  }
+
+  async now(): Promise<number> {
+    const { rows } = await this.#query(clockText)
+    return (rows[0] as { now: number }).now
   }
 
   read<T>(body: (session: Session) => Promise<T>): Promise<T> {
@@ -126,7 +129,7 @@ class PostgresStore implements Store {
   }
 
   async #readOnce<T>(body: (session: Session) => Promise<T>): Promise<T> {
-    const client = await this.#pool.connect()
+    const client = await this.#connect()
     let broken: Error | undefined
     try {
       return await body({ db: this.#db(client), dialect: 'postgresql' })
@@ -154,7 +157,7 @@ class PostgresStore implements Store {
   }
 
   async #writeOnce<T>(body: (tx: Tx) => Promise<T>): Promise<T> {
-    const client = await this.#pool.connect()
+    const client = await this.#connect()
     let broken: Error | undefined
     try {
       // One round trip for both; the answer of the second statement is the transaction's time.

@@ -1,13 +1,14 @@
 /** LISTEN and NOTIFY between replicas, with a dedicated connection for listening. Polling covers any missed notification. */
-import pg from 'pg'
+import type pg from 'pg'
 import type { News } from '../store.ts'
+import type { Transport } from './transport.ts'
 
 const channel = 'leasehold'
 const firstRetryMs = 250
 const longestRetryMs = 30_000
 
 /** @param publish runs one statement on any connection */
-export const postgresNews = (url: string, publish: (text: string, values: unknown[]) => Promise<unknown>): News => ({
+export const postgresNews = (Client: Transport['Client'], publish: (text: string, values: unknown[]) => Promise<unknown>): News => ({
   publish: async (text) => void (await publish('select pg_notify($1, $2)', [channel, text])),
   async subscribe(heard, restored) {
     let ended = false
@@ -16,8 +17,7 @@ export const postgresNews = (url: string, publish: (text: string, values: unknow
     let failures = 0
 
     const connect = async (): Promise<void> => {
-      const fresh = new pg.Client({
-        connectionString: url,
+      const fresh = new Client({
         connectionTimeoutMillis: 10_000,
         application_name: 'leasehold news',
         keepAlive: true,
