@@ -72,7 +72,10 @@ const defineCreate = (command: Command, cli: Cli): void => {
     .description('Create a token and print its secret to stdout. The secret is shown only once.')
     .argument('<name>')
     .option('--role <role>', roles.join(', '), 'user')
-    .option('--project <project>', "restrict the token to this project (default: your token's scope, which may be all projects)")
+    .option(
+      '--project <project>',
+      "the token's project, or '*' for all (default: your token's; for a global admin, default for a user and all for other roles)",
+    )
     .option('--expires <duration>', 'lifetime (default: until revoked)', wholeSeconds)
   withJson(withConnection(command))
   examples(command, 'admin token create ci --project default --expires 30d', 'admin token create ops --role operator --json')

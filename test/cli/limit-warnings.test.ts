@@ -38,7 +38,10 @@ it('reports each of them', async () => {
 
   expect(await warningsOf('admin token create ben --project web')).toBe('')
   expect(await warningsOf('admin token create boss --role admin')).toBe('')
-  expect(await warningsOf('admin token create ana')).toMatch(/"ana" covers all projects, and can avoid the monthly cap of "web"/)
+  expect(await warningsOf('admin token create cleo')).toBe('')
+  expect(await warningsOf('admin token create ana --project *')).toMatch(
+    /"ana" covers all projects, and can avoid the monthly cap of "web"/,
+  )
   expect(await warningsOf('backend add free --project web --provider simulated')).toMatch(/"free", which has no prices/)
   expect(await warningsOf('backend update sim --project web --set pageSize=5')).toMatch(/"sim" is declared/)
   expect(await warningsOf('fleet scale warm 0 --project web')).toMatch(/"warm" is declared/)

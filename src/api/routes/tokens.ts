@@ -4,7 +4,7 @@ import { liveLeasesOf } from '../../engine/admin/access/tokens.ts'
 import { createToken, listTokens, revokeToken } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byId, ofProject, tokenBody } from '../schemas/admin.ts'
-import { answer, may, nothing, ref, text, time, withoutNulls } from '../schemas/kinds.ts'
+import { answer, may, nothing, ref, text, time } from '../schemas/kinds.ts'
 import { Token } from '../schemas/views.ts'
 
 const tags = ['tokens']
@@ -46,7 +46,7 @@ export const tokenRoutes = (app: Api, { context, forgetTokens }: Wiring): void =
       },
     },
     async (request, reply) => {
-      const { warnings, ...made } = await createToken(context, request.actor, withoutNulls(request.body))
+      const { warnings, ...made } = await createToken(context, request.actor, request.body)
       reply.code(201)
       return { ...made, ...(warnings.length > 0 ? { warnings } : {}) }
     },

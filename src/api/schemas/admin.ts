@@ -31,7 +31,8 @@ export const tokenBody = closed({
     textOrNull({
       minLength: 1,
       maxLength: 100,
-      description: "Missing or null: all projects if the admin's token covers all projects, otherwise the admin's project.",
+      description:
+        "`*`: all projects, which needs a global admin. Null: all projects of the admin's token. Missing: like null, but a global admin's `user` token gets `default`.",
     }),
   ),
   expiresInSeconds: may(wholeOrNull({ minimum: 1, maximum: 316_224_000, description: 'Missing or null: valid until revoked.' })),

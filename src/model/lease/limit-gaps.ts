@@ -122,7 +122,7 @@ export const scopeGap = (projects: readonly ProjectLimits[], tokens: readonly st
     const who = tokens.length === 1 ? `token ${quoted(tokens)} covers` : `tokens ${quoted(tokens)} cover`
     return {
       message: `${who} all projects, and can avoid the ${limit} of ${quoted(limited)} by leasing in ${quoted(open)}`,
-      remedy: 'create tokens with --project instead, or give every project that limit',
+      remedy: 'create tokens for one project instead, or give every project that limit',
     }
   }
   return null

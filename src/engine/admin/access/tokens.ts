@@ -8,7 +8,7 @@ import { forUpdate } from '../../../store/bulk.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { insertToken, listTokens as list, revokeToken as revoke, tokenById, type TokenRow } from '../../../store/tokens.ts'
 import type { Tx } from '../../../store/store.ts'
-import { projectFor, requireAdmin, seesProject, type Actor } from '../../actor.ts'
+import { projectFor, requireAdmin, requireGlobalAdmin, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
 import { requireKnown, requireActiveProject } from '../../reports/validate-filters.ts'
@@ -31,7 +31,7 @@ export interface TokenInput {
   /** The owner of leases created with the token. */
   name: string
   role: Role
-  /** Missing or null: the creating admin's project, or all projects for a global admin. */
+  /** `*`: all projects. Null: all that the creating admin has. See `scopeOfToken` for the default. */
   project?: string | null
   /** Missing or null: until it is revoked. */
   expiresInSeconds?: number | null
@@ -92,6 +92,14 @@ const sameNameWarnings = async (tx: Tx, { id, name, project }: TokenRow): Promis
   ]
 }
 
+/** @returns null for all projects. A user's token is global only on request, because it could then avoid every project's limits. */
+const scopeOfToken = (actor: Actor, { role, project }: TokenInput): string | null => {
+  if (project === '*') requireGlobalAdmin(actor)
+  if (project === '*' || project === null) return actor.project
+  if (project === undefined && role !== 'user') return actor.project
+  return projectFor(actor, project)
+}
+
 /** A project's admin can create tokens only for that project. @throws LeaseholdError forbidden, bad_request, not_found */
 export const createToken = async (
   context: EngineContext,
@@ -100,7 +108,7 @@ export const createToken = async (
 ): Promise<{ token: TokenView; secret: string; warnings: string[] }> => {
   requireAdmin(actor)
   checkInput(input)
-  const project = input.project == null ? actor.project : projectFor(actor, input.project)
+  const project = scopeOfToken(actor, input)
   const { row, secret, warnings } = await context.store.write(async (tx) => {
     if (project !== null) await requireActiveProject(tx, actor, project)
     const made = await makeToken(tx, actor.name, { ...input, project })
