@@ -29,7 +29,7 @@ import { readRunOptions, type RunOptions } from './leasing/run-options.ts'
 import { findReused } from './leasing/stop-many.ts'
 import { underInterrupts } from './leasing/supervise.ts'
 import { findLease } from './leasing/use-box.ts'
-import { expectedProvider } from './repo/approval.ts'
+import { expectedProvider } from './repo/place.ts'
 import { applyRepoFile, type Defaulted, withRepoOptions } from './repo/defaults.ts'
 import { missingInstallHint } from './repo/starter.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
@@ -175,7 +175,7 @@ const announceLease = ({ cli, handle, options }: Run, lease: LeaseView): void =>
 const approveAndRun = async (context: Run): Promise<RunResult | Refused> => {
   const { handle, options } = context
   try {
-    await options.approve?.(handle.holder, handle.lease.provider)
+    await options.approve?.(handle.holder, handle.lease)
   } catch (error) {
     if (handle.origin === 'attached') return { kind: 'refused', error }
     throw error

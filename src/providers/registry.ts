@@ -153,5 +153,9 @@ export const timerTraitsOf = (name: string): TimerTraits => descriptorOf(name) ?
 
 export const isCloud = (provider: string): boolean => providerRegistry.some(({ name, cloud }) => name === provider && cloud)
 
+/** A cloud's provider uses no options, so a client can load it to read a backend's settings. */
+export const loadCloud = async (name: string): Promise<Provider | undefined> =>
+  isCloud(name) ? descriptorOf(name)?.load({} as ProviderOptions) : undefined
+
 export const loadProviders = (options: ProviderOptions, wanted = (_one: ProviderDescriptor): boolean => true): Promise<Provider[]> =>
   Promise.all(providerRegistry.filter(wanted).map((descriptor) => descriptor.load(options)))

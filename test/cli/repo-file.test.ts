@@ -20,6 +20,7 @@ beforeEach(async () => {
   ]
   coordinator.override = ({ path, body }, { leases }) => {
     if (body?.backend === 'ec2') leases.set(body.leaseID, leaseView({ id: body.leaseID, provider: 'aws' }))
+    if (path === '/v1/session') return { status: 200, body: { session: { role: 'user' } } }
     return path === '/v1/backends' ? { status: 200, body: { backends } } : null
   }
 })

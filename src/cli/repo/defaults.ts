@@ -169,6 +169,11 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
     jobs: [...content.jobs.keys()],
     ...(name === undefined ? {} : { startFolder: root }),
     words: run === undefined ? words : commandOf(run, name ?? '', words),
-    approve: approverOf(cli, flags, file, { ...applied, envFiles: fromFiles.files }),
+    approve: approverOf(cli, flags, {
+      file,
+      wanted,
+      applied: { ...applied, envFiles: fromFiles.files },
+      secrets: { names: forwardedBy(given), files: (flags['envFrom'] as string[] | undefined) ?? [] },
+    }),
   }
 }

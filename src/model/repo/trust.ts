@@ -13,6 +13,7 @@ export type RunsIn = 'box' | 'local' | 'moved-here'
  * - `writes`: always needs approval, because it can change scripts that the user will run.
  * - `listens`: always needs approval, because the box then answers on this machine's ports.
  * - `stays`: leaves the repository's code running, and perhaps billed. It needs approval, except on Docker within the default timers.
+ * - `size`: needs approval beyond a cloud backend's limits; see `spendingToApprove`.
  * - `confined`: needs none, but reads only in the work tree, and writes neither inside `.git` nor through a link.
  */
 export const repoKeyTrust = {
@@ -30,10 +31,10 @@ export const repoKeyTrust = {
   ports: 'listens',
   syncLimit: 'harmless',
   exclude: 'harmless',
-  type: 'harmless',
+  type: 'size',
   image: 'harmless',
   region: 'harmless',
-  disk: 'harmless',
+  disk: 'size',
   spot: 'harmless',
   workdir: 'harmless',
   user: 'harmless',
@@ -44,7 +45,7 @@ export const repoKeyTrust = {
   description: 'harmless',
 } as const satisfies Record<
   keyof RepoOptions,
-  'place' | 'code' | 'variables' | 'reads' | 'writes' | 'listens' | 'stays' | 'confined' | 'harmless'
+  'place' | 'code' | 'variables' | 'reads' | 'writes' | 'listens' | 'stays' | 'size' | 'confined' | 'harmless'
 >
 
 /** A file of `envFrom` that exists. Its values are no part of an approval. */
@@ -97,9 +98,57 @@ const actionsOf = (key: keyof RepoOptions, applied: Applied, runsIn: RunsIn, pro
       const isBrief = (applied.ttl ?? 0) <= defaultTtlSeconds && (applied.idle ?? 0) <= defaultIdleSeconds
       return provider === 'docker' && isBrief ? [] : ['leaves its box running after the command']
     }
+    case 'size':
     case 'confined':
     case 'harmless':
       return []
+  }
+}
+
+export interface Request {
+  actions: string[]
+  /** The values whose change needs a new approval. */
+  entries: unknown[]
+}
+
+/** What a new lease on a cloud would get because of the file. */
+export interface CloudChoice {
+  provider: string
+  /** Direct mode would add a backend for it. */
+  addsBackend: boolean
+  /** The user may exceed the backend's limits, and the file's type or disk does. */
+  exceedsLimits: boolean
+}
+
+export const spendingToApprove = (applied: RepoOptions, { provider, addsBackend, exceedsLimits }: CloudChoice): Request => {
+  const { backend, type, disk } = applied
+  const size = [...(type === undefined ? [] : [`the type ${type}`]), ...(disk === undefined ? [] : [`a disk of ${disk} GB`])]
+  const actions = [
+    ...(addsBackend && applied.provider !== undefined ? [`leases a billed machine on ${provider}, for which you have no backend`] : []),
+    ...(exceedsLimits ? [`chooses ${size.join(' and ')} on ${provider}, beyond the backend's limits`] : []),
+  ]
+  return { actions, entries: ['spends', provider, backend, type, disk] }
+}
+
+/** Local values that the user passes to a typed command. */
+export interface TypedSecrets {
+  /** Of `--env NAME`. */
+  names: string[]
+  /** Of `--env-from`. */
+  files: string[]
+}
+
+export type CodeKey = 'image' | 'install' | 'services'
+
+const codeNames: Record<CodeKey, string> = { image: 'the image', install: 'the install command', services: 'the services' }
+
+/** @param supplied the keys of the file whose code runs in the box */
+export const secretsToApprove = (file: RepoOptions, supplied: readonly CodeKey[], { names, files }: TypedSecrets): Request => {
+  const secrets = [...names, ...files.map((path) => `the variables of ${path}`)]
+  const code = supplied.map((key) => codeNames[key]).join(' and ')
+  return {
+    actions: code === '' || secrets.length === 0 ? [] : [`supplies ${code} of a box that gets ${secrets.join(', ')} from you`],
+    entries: ['receives', names.toSorted(), files.toSorted(), file.image, file.install && file.install.run, file.services],
   }
 }
 
@@ -107,7 +156,7 @@ const actionsOf = (key: keyof RepoOptions, applied: Applied, runsIn: RunsIn, pro
  * What the file does that needs approval.
  * @returns also the entries whose change needs a new approval: those that decide which code gets the variables
  */
-export const toApprove = (applied: Applied, runsIn: RunsIn, boxProvider?: string): { actions: string[]; entries: unknown[] } => {
+export const toApprove = (applied: Applied, runsIn: RunsIn, boxProvider?: string): Request => {
   const { run, install, backend, provider, fleet, image } = applied
   const actions = [...new Set(keysIn(applied).flatMap((key) => actionsOf(key, applied, runsIn, boxProvider)))]
   const entries = [runsIn !== 'box', forwardedBy(applied).toSorted(), setBy(applied).toSorted(), run, backend, provider, fleet, image]
