@@ -239,8 +239,11 @@ export const eventCodes = {
     'info',
     (p) => `Limits set: maxTtl ${p.maxTtlSeconds === null ? 'none' : `${p.maxTtlSeconds} s`}, allowRetain ${p.allowRetain ? 'on' : 'off'}`,
   ),
-  'project.cap-warning': entry<CapView>('warning', (p) => `${capUsage(p)}; at the cap, new leases are refused`),
-  'project.cap-reached': entry<CapView>('error', (p) => `${capUsage(p)}; new leases are refused, and existing ones keep running`),
+  'project.cap-warning': entry<CapView>('warning', (p) => `${capUsage(p)}; a new lease that could exceed it is refused`),
+  'project.cap-reached': entry<CapView>(
+    'error',
+    (p) => `${capUsage(p)}; new leases ${p.spent < p.amount ? 'that could exceed it ' : ''}are refused, and existing ones keep running`,
+  ),
   'notification.set-aside': entry<{ target: string; events: number; firstSeq: number; error: string }>(
     'warning',
     (p) => `Set aside ${counted(p.events, 'event')} from number ${p.firstSeq}, which target ${p.target} refused: ${p.error}`,

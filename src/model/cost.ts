@@ -18,7 +18,7 @@ export const machineKinds: Record<MachineKind, string> = {
 export const comparedByEnd = (limit: number): number => Math.min(500, Math.max(100, limit * 10))
 
 export const toMicros = (amount: number): number => Math.round(amount * 1e6)
-const fromMicros = (micros: number): number => Math.round(micros) / 1e6
+export const fromMicros = (micros: number): number => Math.round(micros) / 1e6
 
 export const currencyPattern = /^[A-Z]{3}$/
 const highestPrice = 1_000_000
@@ -95,7 +95,7 @@ export interface PricedTime {
   ms: number
 }
 
-const hourMs = 3_600_000
+export const hourMs = 3_600_000
 const hoursOf = (times: readonly PricedTime[]): number => Math.round((times.reduce((sum, { ms }) => sum + ms, 0) / hourMs) * 1e4) / 1e4
 
 export const costOf = (times: readonly PricedTime[]): Money[] =>
@@ -119,6 +119,8 @@ export interface CapColumns {
   /** The month's total in the cap's currency, as of `spent_at`. */
   spent_micros: number | null
   spent_at: number | null
+  /** At least what the leases that were live at `spent_at`, or granted since, can cost after it. Null: unknown. */
+  committed_micros: number | null
 }
 
 /** A total from an earlier month counts as zero. */
@@ -149,7 +151,10 @@ export const amountText = ({ amount, currency }: Money, kind: AmountKind): strin
 export const moneyText = ({ amount, currency }: Money): string =>
   `${amount.toFixed(amount < 1 ? 4 : 2).replace(/(\.\d\d\d*?)0+$/, '$1')} ${currency}`
 
-/** Null while the project may create leases. */
+export const raiseCapAdvice = (project: string, currency: string): string =>
+  `ask an admin to run "leasehold admin project update ${project} --monthly-cap AMOUNT --currency ${currency}", or to change monthlyCap in leasehold.yml if the project is declared there`
+
+/** Null until the project's spending alone has reached its cap. */
 export const capRefusal = (project: string, row: CapColumns, now: number): LeaseholdError | null => {
   const cap = monthlyCapOf(row, now)
   if (cap === null || cap.spent < cap.amount) return null
@@ -157,7 +162,7 @@ export const capRefusal = (project: string, row: CapColumns, now: number): Lease
   const resetsAt = new Date(monthStart(now, 1)).toISOString()
   return new LeaseholdError(
     'cap_reached',
-    `project "${project}" has spent ${amountText({ amount: spent, currency }, 'total')} this month, and its monthly cap is ${amount} ${currency}. Existing leases keep running. Wait until ${resetsAt}, or ask an admin to run "leasehold admin project update ${project} --monthly-cap AMOUNT --currency ${currency}", or to change monthlyCap in leasehold.yml if the project is declared there`,
+    `project "${project}" has spent ${amountText({ amount: spent, currency }, 'total')} this month, and its monthly cap is ${amount} ${currency}. Existing leases keep running. Wait until ${resetsAt}, or ${raiseCapAdvice(project, currency)}`,
     { cap: 'monthlyCap', limit: amount, spent, currency, resetsAt, retryAfterSeconds: 60 },
   )
 }

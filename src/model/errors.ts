@@ -31,7 +31,10 @@ export const errorCodes = {
   unsupported_media_type: { status: 415, text: 'The body must be JSON.' },
   backend_unavailable: { status: 424, text: 'No usable backend for this project and provider.' },
   create_failed: { status: 424, text: 'The provider failed to create the box.' },
-  cap_reached: { status: 429, text: 'The project or owner has reached its limit on leases or concurrent creates, or its monthly cap.' },
+  cap_reached: {
+    status: 429,
+    text: 'The project or owner has reached its limit on leases or concurrent creates, or the lease could exceed its monthly cap.',
+  },
   rate_limited: { status: 429, text: 'Too many requests. After too many failed sign-ins, `reason` is `unauthorized`.' },
   internal: { status: 500, text: 'Internal error; see the coordinator log.' },
   not_ready: { status: 503, text: 'The coordinator is starting or stopping.' },

@@ -177,8 +177,8 @@ eachStore('cost', (openStore) => {
   it('reports 80% and 100% of a cap once a month each, and again for a changed cap', async () => {
     await configure(table)
     const cap = (amount) => bench.call('PATCH', '/v1/projects/default', { monthlyCap: { amount, currency: 'USD' } })
-    await cap(5)
     await lease()
+    await cap(5)
     const after = async (hours) => {
       await advance(bench.store, hours * hour)
       await pricer.run()
@@ -206,19 +206,17 @@ eachStore('cost', (openStore) => {
 
   it('refuses new leases at the cap, but not a replay, another project or the next month, and ends none', async () => {
     await configure(table)
-    await bench.call('PATCH', '/v1/projects/default', { monthlyCap: { amount: 5, currency: 'USD' } })
     const request = { createAttemptID: `cat_${'1'.repeat(32)}` }
     const id = await lease(request)
-    await advance(bench.store, 2 * hour)
-    await pricer.run()
-    expect((await ask()).status).toBe(201)
-    await advance(bench.store, hour)
+    await bench.call('PATCH', '/v1/projects/default', { monthlyCap: { amount: 5, currency: 'USD' } })
+    await advance(bench.store, 4 * hour)
     await pricer.run()
     expect(await ask()).toMatchObject({ status: 429, body: { error: 'cap_reached', cap: 'monthlyCap', limit: 5, spent: 8 } })
     expect((await ask(request)).body.lease).toMatchObject({ id, state: 'active' })
     expect((await ask({ project: 'other' })).status).toBe(201)
-    await advance(bench.store, 3 * hour)
-    expect((await ask()).status).toBe(201)
+    await advance(bench.store, 2 * hour)
+    await release(id)
+    expect((await ask({ ttlSeconds: 3600 })).status).toBe(201)
     await bench.call('PATCH', '/v1/projects/default', { monthlyCap: { amount: 0, currency: 'USD' } })
     expect((await ask()).status).toBe(429)
     await bench.call('PATCH', '/v1/projects/default', { monthlyCap: null })

@@ -89,7 +89,7 @@ const databaseSpecific = [
   /\btest\/(store|compat)\//,
   /\btest\/api\/(cost|dashboard-reads|events)\.test/,
   /\btest\/engine\/admin\/(bootstrap|doctor|reports)\.test/,
-  /\btest\/engine\/(admission|age|beats|leases|pipeline|releases|replicas|restore|retention|reuse|seal|served|sweep)\.test/,
+  /\btest\/engine\/(admission|age|beats|leases|monthly-cap|pipeline|releases|replicas|restore|retention|reuse|seal|served|sweep)\.test/,
   /\btest\/swarm\/controller\/session\.test/,
 ]
 

@@ -36,13 +36,14 @@ export const priceLookup = (
   context: EngineContext,
   signal: AbortSignal,
 ): ((backend: BackendRow, placement: Placement, now: number) => Promise<PriceAnswer>) => {
-  const cache = new Map<string, { answer: PriceAnswer; until: number }>()
+  const cache = new Map<string, { answer: Promise<PriceAnswer>; until: number }>()
   return async (backend, placement, now) => {
     for (const [key, { until }] of cache) if (until <= now) cache.delete(key)
     const key = JSON.stringify([backend.provider, backend.config, placement])
-    const known = cache.get(key) ?? { answer: await lookUp(context, backend, placement, signal), until: now + cacheMs }
+    const known = cache.get(key) ?? { answer: lookUp(context, backend, placement, signal), until: now + cacheMs }
     cache.set(key, known)
-    if (known.answer !== null && known.answer !== 'failed') return known.answer
-    return tablePrice(JSON.parse(backend.config) as Config, placement.choice) ?? known.answer
+    const answer = await known.answer
+    if (answer !== null && answer !== 'failed') return answer
+    return tablePrice(JSON.parse(backend.config) as Config, placement.choice) ?? answer
   }
 }

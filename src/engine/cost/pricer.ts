@@ -1,8 +1,9 @@
-/** Prices attempts in the background, including those that are older than the cost records. No create or deletion waits for it. */
+/** Prices attempts in the background, including those that are older than the cost records. No create or deletion waits for this task. */
 import { errorText } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
 import { placementOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
+import { forgetCommitted, isUnderquoted } from '../../store/committed.ts'
 import { attemptsToPrice, savePrice, type Unpriced } from '../../store/costs.ts'
 import { isSkipped, type EngineContext } from '../context.ts'
 import { periodic, type Periodic } from '../pipeline/periodic.ts'
@@ -42,10 +43,15 @@ export const createPricer = (context: EngineContext): Pricer => {
     for (let page = 0; page < mostPages && !signal.aborted; page++) {
       const due = await store.read((session) => attemptsToPrice(session, now, pageSize))
       for (const alike of Map.groupBy(due, ({ id: _id, ...rest }) => JSON.stringify(rest)).values()) {
-        if (isSkipped(context, alike[0] as Unpriced)) continue
-        const answer = await priceOf(alike[0] as Unpriced, now)
+        const first = alike[0] as Unpriced
+        if (isSkipped(context, first)) continue
+        const answer = await priceOf(first, now)
         const ids = alike.map(({ id }) => id)
-        await store.write((tx) => (answer === 'failed' ? savePrice(tx, ids, null, now + cacheMs) : savePrice(tx, ids, answer, null)))
+        await store.write(async (tx) => {
+          if (answer === 'failed') return savePrice(tx, ids, null, now + cacheMs)
+          if (answer && (await isUnderquoted(tx, ids, answer))) await forgetCommitted(tx, first.project)
+          return savePrice(tx, ids, answer, null)
+        })
       }
       if (due.length < pageSize) break
       await giveWay()

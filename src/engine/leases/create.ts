@@ -3,7 +3,7 @@ import { hex } from '../../lib/ids.ts'
 import { dueForTtlWarning } from '../../model/lease/ending.ts'
 import { admit, anyCap } from '../../model/lease/admission.ts'
 import { expiresAt } from '../../model/lease/clocks.ts'
-import { capRefusal } from '../../model/cost.ts'
+import { toMicros } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId, type Ref } from '../../model/ids.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
@@ -14,15 +14,17 @@ import { jobMayEnter } from '../../model/oidc/job.ts'
 import { machineOf } from '../../store/instances.ts'
 import { isReuseName, reuseKey } from '../../model/lease/reuse.ts'
 import { withSuffix } from '../../model/lease/slug.ts'
-import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
+import type { LeaseAnswer, LeaseView, Price } from '../../model/wire/index.ts'
 import { compactedByLease } from '../../store/compacted.ts'
 import { appendEvents } from '../../store/events.ts'
 import { createRequest, leaseById, claimCreateRequest, liveLeases, type LeaseRow } from '../../store/leases.ts'
-import type { ProjectRow } from '../../store/projects.ts'
+import { findProject, type ProjectRow } from '../../store/projects.ts'
 import { takeSlug } from '../../store/slugs.ts'
 import type { Tx } from '../../store/store.ts'
 import { ownerNameOf } from '../../store/owner-names.ts'
 import { providerOf, type EngineContext } from '../context.ts'
+import { admitUnderCap, quoteFor } from '../cost/admit.ts'
+import { alertOfRefusal } from '../cost/caps.ts'
 import { requireFleet, takeFromFleet } from '../fleet/assign.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { leaseToken } from '../identity/lease-token.ts'
@@ -64,6 +66,8 @@ export interface Reservation {
   /** The existing ref of an adopted box. */
   ref?: Ref
   reuse?: Reuse | null
+  /** Only in a capped project. */
+  quote?: Price | null
 }
 
 export const reserve = async (
@@ -71,7 +75,7 @@ export const reserve = async (
   tx: Tx,
   reservation: Reservation,
 ): Promise<{ row: LeaseRow; warning: string | null }> => {
-  const { actor, request, place, leaseId, requestKey, fixed, ref, reuse } = reservation
+  const { actor, request, place, leaseId, requestKey, fixed, ref, reuse, quote } = reservation
   const slug = await freeSlug(tx, request.project, request.slug ?? context.newSlug())
   const clocks = { createdAt: tx.now, lastTouchedAt: tx.now, ttlSeconds: request.ttlSeconds, idleSeconds: request.idleSeconds }
   const end = expiresAt(clocks)
@@ -90,6 +94,8 @@ export const reserve = async (
     reuse: reuse?.name ?? null,
     reuse_key: reuse?.key ?? null,
     made_from: reuse ? JSON.stringify(settingDigests(JSON.parse(place.backend.config) as Record<string, unknown>)) : null,
+    quote_micros: quote ? toMicros(quote.perHour) : null,
+    quote_currency: quote?.currency ?? null,
     project: request.project,
     owner: ownerOf(actor),
     owner_name: actor.owner === undefined ? null : await ownerNameOf(tx, actor.owner),
@@ -293,9 +299,11 @@ const create = async (
   await context.catchUp()
   const reuse = reuseOf(actor, input, request, place, boxes)
   const examined = reuse && (await renewNamed(context, reuse))
-  const { lease, replayed, reused, view, notes, left, started } = await context.store.write(async (tx) => {
+  const hasMonthlyCap = (await context.store.read((session) => findProject(session, request.project)))?.cap_micros != null
+  const quote = hasMonthlyCap ? await quoteFor(context, place) : null
+  const reserving = context.store.write(async (tx) => {
     const capped = anyCap(context.caps)
-    const project = await lockLivingProject(tx, actor, request.project, capped || reuse !== null)
+    const project = await lockLivingProject(tx, actor, request.project, capped || hasMonthlyCap || reuse !== null)
     const isRepeated = reuse && requestKey !== null && (await createRequest(tx, requestKey))
     const named = reuse && !isRepeated ? await takeNamed(tx, reuse, examined) : null
     if (named?.kind === 'reused') {
@@ -322,12 +330,12 @@ const create = async (
       conflict(`${before.id} was created by a job on another ref or in another environment; choose another lease id or createAttemptID`)
     if (before === null) requireMayKeep(request, project)
     const ttlSeconds = Math.min(request.ttlSeconds, project?.max_ttl_seconds ?? Infinity)
-    const overCap = project && before === null ? capRefusal(request.project, project, tx.now) : null
+    const overCap = project && before === null ? await admitUnderCap(tx, project, quote, ttlSeconds) : null
     if (overCap) throw overCap
     if (capped && before === null) await requireRoom(tx, context, actor, request.project)
     const made =
       before === null
-        ? await reserve(context, tx, { actor, request: { ...request, ttlSeconds }, place, leaseId, requestKey, fixed, reuse })
+        ? await reserve(context, tx, { actor, request: { ...request, ttlSeconds }, place, leaseId, requestKey, fixed, reuse, quote })
         : { row: before, warning: null }
     const [shown] = await leaseViews(tx, [made.row], tx.now)
     return {
@@ -338,6 +346,12 @@ const create = async (
       notes: [made.warning ?? []].flat(),
       left: named?.left,
     }
+  })
+  const { lease, replayed, reused, view, notes, left, started } = await reserving.catch(async (error: unknown) => {
+    // The refusal has rolled its transaction back.
+    if (error instanceof LeaseholdError && error.details['cap'] === 'monthlyCap')
+      await context.store.write((tx) => alertOfRefusal(tx, request.project))
+    throw error
   })
   if (!replayed) context.signals.wake('provision')
   if (!replayed && request.fleet !== null) await wakeFleet(context, request.project, request.fleet)

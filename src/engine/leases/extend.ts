@@ -8,6 +8,7 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import type { Config, Provider } from '../../providers/contract.ts'
 import { attemptById, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
+import { forgetCommitted } from '../../store/committed.ts'
 import { lockRow, stillLocked, unlocked, type Locked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { lockInstances, updateInstance, type InstanceRow } from '../../store/instances.ts'
@@ -132,6 +133,7 @@ export const extendLease = async (
   })
   const why = await moveBackstop(context, provider, before, lock)
   const refusal = await store.write(async (tx) => {
+    await forgetCommitted(tx, found.project)
     const after = await plan(tx, found.id, bySeconds)
     const isLocked = (await stillLocked(tx, 'instances', [lock])).size > 0
     // Work that the lock displaced runs again, and a fleet records its box's new lifetime.

@@ -48,6 +48,7 @@ import { backendHealth } from './0046-backend-health.ts'
 import { minimumVersion } from './0047-minimum-version.ts'
 import { dailyReads } from './0048-daily-reads.ts'
 import { counts } from './0049-counts.ts'
+import { committedCost } from './0050-committed-cost.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -100,4 +101,5 @@ export const migrations: readonly Migration[] = [
   minimumVersion,
   dailyReads,
   counts,
+  committedCost,
 ]

@@ -76,12 +76,15 @@ export interface ProjectsTable {
   cap_currency: Generated<string | null>
   spent_micros: Generated<number | null>
   spent_at: Generated<number | null>
+  committed_micros: Generated<number | null>
   /** Null: only the general maximum applies. */
   max_ttl_seconds: Generated<number | null>
   allow_retain: Generated<number>
   /** The month and cap of the latest alert, and the percentage that it reported. */
   cap_alert_for: Generated<string | null>
   cap_alert_percent: Generated<number | null>
+  /** The month and cap of the latest alert about a refused lease. */
+  cap_refused_for: Generated<string | null>
   name: string
   created_at: number
   deleted_at: number | null
@@ -211,6 +214,9 @@ export interface LeasesTable extends Due {
   reuse_key: string | null
   /** Of a lease with a reuse name: JSON, the `settingDigests` of its backend at its creation. */
   made_from: string | null
+  /** In a capped project, the hourly price of the first placement. It counts until the machine has its own. */
+  quote_micros: number | null
+  quote_currency: string | null
   provider: string
   backend: string
   instance_id: InstanceId

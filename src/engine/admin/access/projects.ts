@@ -69,7 +69,7 @@ export const setMonthlyCap = async (context: EngineContext, actor: Actor, name: 
   const spent = cap && (await context.store.read((session) => spending(session, name, cap.currency, now)))
   return context.store.write(async (tx) => {
     await requireActiveProject(tx, actor, name)
-    const columns = { cap_micros: cap && toMicros(cap.amount), cap_currency: cap?.currency ?? null, ...spent }
+    const columns = { cap_micros: cap && toMicros(cap.amount), cap_currency: cap?.currency ?? null, committed_micros: null, ...spent }
     await tx.db.updateTable('projects').set(columns).where('name', '=', name).execute()
     const payload = { monthlyCap: cap ? `${cap.amount} ${cap.currency}` : 'none' }
     await appendEvents(tx, [event(tx, 'project.updated', payload, { project: name, actor: actor.name, targets: [target(name)] })])

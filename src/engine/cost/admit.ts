@@ -1,0 +1,70 @@
+/** Admits a new lease under its project's monthly cap. */
+import { unlessAborted } from '../../lib/deadline.ts'
+import { capRefusal, monthlyCapOf, monthStart, toMicros } from '../../model/cost.ts'
+import { excessRefusal, findExcess, fullCostOf, type NewLease } from '../../model/lease/cap.ts'
+import type { LeaseholdError } from '../../model/errors.ts'
+import type { Price } from '../../model/wire/index.ts'
+import type { Config } from '../../providers/contract.ts'
+import { committedCost } from '../../store/committed.ts'
+import type { ProjectRow } from '../../store/projects.ts'
+import type { Tx } from '../../store/store.ts'
+import { priceLookup } from '../backends/prices.ts'
+import { providerOf, type EngineContext } from '../context.ts'
+import type { Place } from '../provision/placeholder.ts'
+import { alertOnce, spending } from './caps.ts'
+
+const quoteMs = 2000
+const lookups = new WeakMap<EngineContext, ReturnType<typeof priceLookup>>()
+
+/** The price of the first placement; null if there is none in time. A slow lookup continues, and serves later creates. */
+export const quoteFor = async (context: EngineContext, { backend, machine, location }: Place): Promise<Price | null> => {
+  const provider = providerOf(context, backend.provider)
+  const [placement] = provider.placements?.(machine, JSON.parse(backend.config) as Config, []) ?? [{ location, choice: {} }]
+  if (!placement) return null
+  const lookUp = lookups.get(context) ?? priceLookup(context, new AbortController().signal)
+  lookups.set(context, lookUp)
+  const lookup = lookUp(backend, placement, await context.store.now())
+  const answer = await unlessAborted(lookup, AbortSignal.timeout(quoteMs)).catch(() => null)
+  return answer === 'failed' ? null : answer
+}
+
+/**
+ * Adds the lease to the project's committed cost, or returns why it does not fit.
+ * @param project locked against other creates
+ */
+export const admitUnderCap = async (
+  tx: Tx,
+  project: ProjectRow,
+  quote: Price | null,
+  ttlSeconds: number,
+): Promise<LeaseholdError | null> => {
+  const cap = monthlyCapOf(project, tx.now)
+  if (cap === null) return null
+  const { name } = project
+  const reached = capRefusal(name, project, tx.now)
+  if (reached) return reached
+  const hourlyMicros = quote?.currency === cap.currency ? toMicros(quote.perHour) : 0
+  const lease: NewLease = { hourlyMicros, startsAt: tx.now, ttlSeconds }
+  const update = tx.db.updateTable('projects').where('name', '=', name)
+
+  const bound = (project.committed_micros ?? Infinity) + fullCostOf(lease)
+  if (toMicros(cap.spent) + bound <= toMicros(cap.amount)) {
+    await update.set({ committed_micros: bound }).execute()
+    return null
+  }
+
+  // The bound still includes released leases, and does not tell the months apart.
+  const spent = await spending(tx, name, cap.currency, tx.now)
+  const nextStart = monthStart(tx.now, 1)
+  const thisMonth = await committedCost(tx, name, cap.currency, [tx.now, nextStart])
+  const nextMonth = await committedCost(tx, name, cap.currency, [nextStart, monthStart(tx.now, 2)])
+  const months = [
+    { startsAt: monthStart(tx.now), spentMicros: spent.spent_micros, committedMicros: thisMonth },
+    { startsAt: nextStart, spentMicros: 0, committedMicros: nextMonth },
+  ]
+  const excess = findExcess(toMicros(cap.amount), months, lease)
+  if (excess) return excessRefusal(name, cap, excess)
+  await update.set({ ...spent, committed_micros: thisMonth + nextMonth + fullCostOf(lease) }).execute()
+  await alertOnce(tx, { ...project, ...spent }, tx.now)
+  return null
+}
