@@ -112,6 +112,10 @@ export interface Api {
 /** The Engine answers a delete only after it has deleted every file of the volume or container. */
 export const deleteLimitMs = 600_000
 
+/** @param label `KEY` or `KEY=VALUE`, as in a filter */
+const hasLabel = ({ Labels: labels }: Volume, label: string): boolean =>
+  Object.entries(labels ?? {}).some(([key, value]) => label === key || label === `${key}=${value}`)
+
 export const apiOf = (client: EngineClient): Api => {
   const get = async <T>(path: string, signal: AbortSignal, query: Record<string, string | boolean> = {}): Promise<T> =>
     (await client.call<T>({ method: 'GET', path, query, signal })).body
@@ -123,7 +127,8 @@ export const apiOf = (client: EngineClient): Api => {
     networks: (label, signal) => get('/networks', signal, { filters: filters({ label: [label] }) }),
     async volumes(label, signal) {
       const { Volumes: volumes } = await get<{ Volumes: Volume[] | null }>('/volumes', signal, { filters: filters({ label: [label] }) })
-      return volumes ?? []
+      // A Swarm manager appends its cluster volumes, whatever the filter.
+      return (volumes ?? []).filter((volume) => hasLabel(volume, label))
     },
     container: (id, signal) => orNull(get(`/containers/${segment(id)}/json`, signal)),
     network: (id, signal) => orNull(get(`/networks/${segment(id)}`, signal)),

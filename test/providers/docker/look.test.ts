@@ -1,6 +1,7 @@
 /** Grouping an Engine's listed parts into boxes, without an Engine. */
 import { describe, expect, it } from 'vitest'
 import { parseDockerConfig } from '../../../src/providers/docker/config.ts'
+import { apiOf } from '../../../src/providers/docker/api.ts'
 import { assemble, listedOf } from '../../../src/providers/docker/look.ts'
 import { scopeOf } from '../../../src/providers/docker/scope.ts'
 
@@ -25,6 +26,12 @@ const container = (digit = 'c', changes = {}) => ({
 })
 const look = (listed: Partial<Parameters<typeof assemble>[0]>, known?: string[]) =>
   assemble({ containers: [], networks: [], volumes: [], ...listed }, known)
+
+it.each(['leasehold.ref', `leasehold.ref=${ref}`])('the volumes with the label %s include no cluster volume of a Swarm', async (label) => {
+  const cluster = [null, { team: 'data' }].map((Labels) => ({ Name: 'shared', Labels, ClusterVolume: { ID: 'csi' } }))
+  const api = apiOf({ call: async () => ({ body: { Volumes: [volume(), ...cluster] } }) })
+  expect(await api.volumes(label, new AbortController().signal)).toEqual([volume()])
+})
 
 describe('the parts of a box', () => {
   it.each([
