@@ -15,7 +15,7 @@ import { isMap, kindOf, pathText, valueAt, type Document, type JsonMap } from '.
 import { faultAt, inOrder, type Fault, type Spot } from '../lib/yaml/fault.ts'
 import { interpolate, type Values } from './model/interpolate.ts'
 import { scopedName } from '../model/swarm/names.ts'
-import { numberPitfall, restartPitfall, type Pitfall } from './model/pitfalls.ts'
+import { numberPitfall, restartPitfall, tmpfsPath, tmpfsPitfall, type Pitfall } from './model/pitfalls.ts'
 import { reachProblems } from './model/objects/allow.ts'
 import { convertRelease } from './model/objects/convert.ts'
 import { fillPlaceholders } from './model/objects/encrypted.ts'
@@ -124,15 +124,19 @@ const readCompose = async (from: Rendering, document: Document, values: Values):
 /** A number is matched by its key and value, because an anchor may bring it into `environment` from anywhere. */
 const pitfallsOf = (release: string, { services }: Compose, files: readonly Document[]): Pitfall[] => {
   const numbers = files.flatMap((file) => file.rewritten ?? [])
-  return Object.entries(services).flatMap(([key, { environment, restart, deploy }]) => {
+  return Object.entries(services).flatMap(([key, { environment, restart, deploy, read_only: isReadOnly, volumes = [] }]) => {
     const name = scopedName(release, key, undefined)
     const isUnquoted = (variable: string): boolean =>
       files.some(({ value }) => typeof valueAt(value, ['services', key, 'environment', variable]) === 'number')
-    const rewritten = numbers
+    const pitfalls = numbers
       .filter((one) => environment?.[one.key] === one.deployed && isUnquoted(one.key))
       .map((one) => numberPitfall(name, one))
     const ignoresRestart = restart === 'no' && deploy?.restart_policy === undefined && !deploy?.mode?.endsWith('-job')
-    return ignoresRestart ? [...rewritten, restartPitfall(name, spotIn(files, ['services', key, 'restart']))] : rewritten
+    if (ignoresRestart) pitfalls.push(restartPitfall(name, spotIn(files, ['services', key, 'restart'])))
+    const tmpfs = files.flatMap(({ value }) => valueAt(value, ['services', key, 'tmpfs']) ?? []).filter((one) => typeof one === 'string')
+    const unmounted = [...new Set(tmpfs)].filter((entry) => !volumes.some(({ target }) => target === tmpfsPath(entry)))
+    if (isReadOnly && unmounted.length > 0) pitfalls.push(tmpfsPitfall(name, spotIn(files, ['services', key, 'tmpfs']), unmounted))
+    return pitfalls
   })
 }
 
