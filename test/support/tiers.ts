@@ -52,7 +52,7 @@ const releaseOnly = [
   'test/providers/docker/{engines,pull}.test.ts',
   'test/swarm/loop/real-{adoption,swarm}.test.ts',
   'test/action/ssh.test.ts',
-  'test/swarm/sweep/real-{binding,data,remedies,rollout,swarm,waits,wanted}.test.ts',
+  'test/swarm/sweep/real-{binding,data,predecessor,remedies,rollout,swarm,waits,wanted}.test.ts',
   'test/swarm/sweep/upgrade.test.ts',
 ]
 
@@ -70,7 +70,7 @@ const partlyRelease = [
   'test/library/{boxes,returns}.test.ts',
   'test/providers/docker/services.test.ts',
   'test/swarm/apply/advice.test.ts',
-  'test/swarm/sweep/previews.test.ts',
+  'test/swarm/sweep/{commit-pairs,previews}.test.ts',
   'test/leasing/endings.test.ts',
   'test/modes/{earlier-data,repair,rules,waking,work-day}.test.ts',
   'test/simulation/swarm.test.ts',

@@ -30,6 +30,8 @@ export interface Images {
   pin(image: string): Promise<string | null>
   /** Why the image cannot be looked up; null if it can, or if no registry is consulted. */
   failure(image: string): Promise<string | null>
+  /** Whether a lookup finds the image in its registry. */
+  exists(image: string): Promise<boolean>
   /**
    * What to send for a declared service that gets the binding `node`. `live` is the spec being replaced, whose image is kept unless it
    * changes or `refresh` is set.
@@ -110,6 +112,7 @@ export const createImages = (
   return {
     pin,
     failure,
+    exists: async (image) => (await failure(image)) === null && pinned.has(image),
     async problems(images) {
       const problems = new Set<string>()
       for (const image of images) {

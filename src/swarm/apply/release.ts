@@ -80,7 +80,12 @@ const chooseRepairs = async (
       continue
     }
     const repair = repairs.get(name)
-    if (repair?.cause !== 'pull' || retriesPull(repair, await images.pin(task.ContainerSpec.Image))) continue
+    if (repair?.cause !== 'pull') continue
+    const keeps = repair.keeps !== undefined && (await images.exists(repair.keeps)) ? repair.keeps : undefined
+    if (retriesPull(repair, keeps ?? (await images.pin(task.ContainerSpec.Image)))) {
+      repairs.set(name, { ...repair, keeps })
+      continue
+    }
     repairs.delete(name)
     if (repair.stalled && !situation.stalled.has(name)) stalled.push(`service ${name}: ${repair.stalled.why}`)
   }

@@ -151,7 +151,7 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
   const deployed = (): Iterable<DeployedSpec> => deployedSpecs(observed, records, signer)
   const whole = blockChangedVolumes(planRelease(stamped, observed, uid, facts), objects, deployed, input.oldVolumes)
   const { plan: diff, stalled } = withoutStalled(whole, stamped, observed, observation.releases)
-  const repairs = repairsOf(diff, observation.objects, observation.releases.tasksOf)
+  const repairs = repairsOf(diff, observation.objects, observation.releases)
   const plan = keepForRollback(withShownRepairs(diff, repairs), observed)
   const hash = planHash({ clusterId: input.clusterId, owner, uid, manifestHash: sha256(manifest), plan })
   return {

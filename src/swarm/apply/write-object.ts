@@ -3,7 +3,7 @@
  * anything is concluded, so each step can be repeated after a crash. Unmanaged objects are never changed.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { adoptionNotes, labelsFor } from '../model/adoption.ts'
+import { adoptionNotes, labelsFor, otherThan } from '../model/adoption.ts'
 import { serviceChanges, wasRolledBack } from '../model/diff/compare.ts'
 import type { PlanEntry } from '../model/diff/plan.ts'
 import type { ListedKind } from '../../model/swarm/stored.ts'
@@ -92,18 +92,23 @@ export const makeObject = async (target: Target, spec: NamedSpec | FileSpec, reg
 }
 
 /**
- * Updates the labels of a config or secret. The label with the digest of its content is kept as it is.
- * @param data git's content, to compare with. Swarm rejects an update with other content, and the live content then stays
+ * Updates the labels of a config or secret. The label with the digest of its content is kept as it is, unless the content is compared.
+ * @param data git's content, to compare with. Swarm rejects an update with other content. The live content then stays, and the label says so
  */
-export const relabelObject = async (target: Target, entry: PlanEntry, labels: Labels, data?: string): Promise<ObjectOutcome> => {
+export const relabelObject = async (
+  target: Target,
+  entry: Pick<PlanEntry, 'id' | 'version'>,
+  labels: Labels,
+  data?: string,
+): Promise<ObjectOutcome> => {
   const { context, kind, name } = target
   if (kind !== 'config' && kind !== 'secret') return failed(`the labels of a ${kind} cannot be updated`)
   const id = entry.id ?? ''
   const now = await context.swarm[places[kind]].inspect(id, context)
   if (now.kind !== 'present') return failed(`${kind} ${name} no longer exists or cannot be read`)
-  const { [contentLabel]: _, ...rest } = labelsFor(kind, labels, liveObject(now.object).Spec)
-  const content = now.object.labels[contentLabel]
-  const wanted = content === undefined ? rest : { ...rest, [contentLabel]: content }
+  const { [contentLabel]: declared, ...rest } = labelsFor(kind, labels, liveObject(now.object).Spec)
+  const content = data === undefined ? now.object.labels[contentLabel] : declared
+  let wanted = content === undefined ? rest : { ...rest, [contentLabel]: content }
   if (sameLabels(now.object.labels, wanted)) return done(id, null)
   if (!context.ownsLease()) return { kind: 'lost' }
   // Conditional on the version that the plan saw.
@@ -111,6 +116,7 @@ export const relabelObject = async (target: Target, entry: PlanEntry, labels: La
     context.swarm[places[kind]].update(id, entry.version ?? 0, { Name: name, Labels: wanted, ...more }, context)
   const first = await update(data === undefined ? {} : { Data: data })
   const differs = data !== undefined && first.kind === 'rejected'
+  if (differs && content !== undefined) wanted = { ...rest, [contentLabel]: otherThan(content) }
   const updated = differs ? await update({}) : first
   const notes = warned(target, differs ? [adoptionNotes.otherSecret] : [])
   if (updated.kind === 'updated') return done(id, 'updated', notes)
@@ -178,11 +184,12 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
     }
     const { spec, registryAuth } = await update.images.request(update.spec, update.node, {
       spec: seen.Spec,
-      refresh: update.repair?.cause === 'pull',
+      refresh: update.repair?.cause === 'pull' && update.repair.keeps === undefined,
       earlier: update.earlierImage,
     })
     if (!context.ownsLease()) return { kind: 'lost' }
-    const kept = update.repair === undefined ? keepingTasks(seen.Spec, spec as JsonMap, update.networkName) : (spec as JsonMap)
+    const keepsTasks = update.repair === undefined || update.repair.keeps !== undefined
+    const kept = keepsTasks ? keepingTasks(seen.Spec, spec as JsonMap, update.networkName) : (spec as JsonMap)
     const sent = asWritten(kept, update.spec as JsonMap, update.node) as NamedSpec
     const outcome = await context.swarm.services.update(id, version ?? 0, withForceUpdate(sent, seen.Spec), {
       signal: context.signal,

@@ -56,6 +56,7 @@ export const plannerFor =
           controllerId: loop.controllerId,
           signer: loop.identity.signer,
           others: context.declared(),
+          hasDeparted: (name) => (context.entryOf(name)?.state ?? 'draining') === 'draining',
           rendered: context.rendered(place.clusterId),
           oldVolumes,
           locations,
@@ -67,6 +68,8 @@ export const plannerFor =
         return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
       },
     )
+    const isComplete = planned.sync !== 'unknown' && snapshot.observation.objects.services.ok
+    if (isComplete) entry.departedPredecessors = planned.parts.flatMap((part) => part.departedPredecessors)
     await reportMoves(leader, application.name, planned)
     if (snapshot.records.kind === 'read')
       noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })

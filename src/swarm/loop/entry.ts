@@ -79,6 +79,8 @@ export interface Entry {
   prunesFirstAt: string | null
   /** The `refusalCauses` of the plan in `shown`; empty until this process has planned. */
   refusalCauses: readonly (string | null)[]
+  /** The `departedPredecessors` of its last complete plan. */
+  departedPredecessors: readonly string[]
   /** A commit that a sweep resolved (null if that failed) and that no reconciliation has seen yet. */
   newer: { commit: string | null } | null
   /** Aborts its work when it leaves the app set or this process is no longer active. */
@@ -156,6 +158,7 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
     missingImages: [],
     prunesFirstAt: null,
     refusalCauses: [],
+    departedPredecessors: [],
     newer: null,
     abort: new AbortController(),
     hurry: new AbortController(),

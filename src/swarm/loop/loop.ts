@@ -142,6 +142,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     declared,
     rendered,
     entryOf: (name) => entries.get(name),
+    appSetLoad: () => loading,
     sweeper,
     reach,
     graceMs: pruning.graceMs,

@@ -4,7 +4,6 @@ import { oldControllerWarning } from '../model/adoption.ts'
 import type { Application } from '../model/app-set.ts'
 import { driftOfAll, syncOf, type Note } from '../model/application.ts'
 import type { Drift, Health, Sync } from '../../model/swarm/stored.ts'
-import { nameIn } from '../model/diff/observed.ts'
 import { networksToCreate } from '../model/diff/plan.ts'
 import { applicationPlanHash } from '../model/diff/plan-hash.ts'
 import { planText, pruneHint } from '../model/diff/plan-text.ts'
@@ -23,7 +22,6 @@ import { portRefusals, servicesToWrite } from '../model/objects/published-ports.
 import { subnetRefusals } from '../model/objects/subnets.ts'
 import type { ReleaseObjects } from '../model/objects/types.ts'
 import { withVersions } from '../model/objects/versions.ts'
-import { renamedReleaseTexts } from '../model/sweep/renamed.ts'
 import type { Obstacles } from '../../store/obstacles.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
 import type { Signer } from '../records/keys.ts'
@@ -33,6 +31,7 @@ import { obstacleTo } from '../sweep/context.ts'
 import { deployedVolumes, droppedServices } from './deployed.ts'
 import type { Snapshot } from './snapshots.ts'
 import { applicationBehind } from './ownership.ts'
+import { checkPredecessors, nothingLost, type PredecessorInput, type PredecessorReport } from './predecessors.ts'
 import type { Rendered } from './render.ts'
 import type { PlanView, ReleasePlanView, ReleaseView } from './service.ts'
 import { checkWriters, type WriterInput, type WriterReport, type WriterScope } from './writers.ts'
@@ -50,6 +49,8 @@ export interface PlannedPart extends RenderedRelease, Pick<PlacementReport, 'bin
   waits: string[]
   /** Why services would start on an empty volume in place of their data. */
   emptied: string[]
+  /** The releases of departed applications that have that data. */
+  departedPredecessors: string[]
 }
 
 export interface PlannedApplication {
@@ -77,6 +78,8 @@ export interface PlanAround {
   signer: Signer
   /** What the other applications declared in their last plans. */
   others: readonly DeclaredRelease[]
+  /** Whether an application has left the app set. */
+  hasDeparted: (application: string) => boolean
   /** The releases that this process has rendered for the Swarm. A concurrent first sync has left no records yet. */
   rendered?: readonly ReleaseObjects[]
   oldVolumes?: OldVolumes
@@ -99,8 +102,7 @@ interface Conflicts {
   refusals: Refusal[]
   writers: WriterReport
   placement: PlacementReport
-  /** Why it would start empty in place of an undeclared release. */
-  renamed: string[]
+  lostData: PredecessorReport
   /** Warnings about services that a later wave does not wait for. */
   migrations: string[]
 }
@@ -131,12 +133,15 @@ const orphanedOf = (
   return records.filter((one) => applicationBehind(one, controllerId) === application.name && !names.has(one.release.toLowerCase()))
 }
 
-/** The application's undeclared releases that still have services. */
-const droppedStacks = ({ observation, dropped }: WriterInput): { release: string; services: JsonMap[] }[] => {
-  const { services } = observation.objects
-  const specs = services.ok ? services.list.map(({ Spec }) => Spec) : []
-  const byRelease = Map.groupBy(specs, (spec) => dropped?.get(nameIn(spec))?.release)
-  return [...byRelease].flatMap(([release, live]) => (release === undefined ? [] : [{ release, services: live }]))
+/** The recorded releases whose application has left the app set, and that neither this application nor a remaining one declares. */
+const departedOf = (drafts: readonly Draft[], records: readonly ReleaseRecords[], around: PlanAround): ReleaseRecords[] => {
+  const { clusterId, controllerId, others, hasDeparted } = around
+  const remaining = others.filter((one) => one.clusterId === clusterId && !hasDeparted(one.application))
+  const declared = new Set([...drafts.map(({ entry }) => entry.name), ...remaining.map(({ release }) => release)])
+  return records.filter((one) => {
+    const owner = applicationBehind(one, controllerId)
+    return owner !== null && hasDeparted(owner) && !declared.has(one.release)
+  })
 }
 
 /** @returns the conflicts of each draft, in the same order */
@@ -158,6 +163,14 @@ const conflictsOf = (
   })
   const { objects: live, tasks } = snapshot.observation
   const newNetworks = drafts.map(({ objects, planned }) => networksToCreate(objects, planned.plan))
+  const predecessors: PredecessorInput = {
+    services: live.services.ok ? live.services.list : [],
+    records: writerInput.records,
+    dropped: writerInput.dropped,
+    departed: departedOf(drafts, writerInput.records, around),
+    lastRuns: around.locations?.lastRuns ?? [],
+    digest: around.signer.digest,
+  }
   return drafts.map(({ entry, objects, planned }, index) => {
     const rivals = twice.find((each) => each.clusterId === clusterId && each.release.toLowerCase() === entry.name.toLowerCase())
     const claimed =
@@ -178,30 +191,32 @@ const conflictsOf = (
       ...(portClashes[index] ?? []),
       ...writers.refusals,
     ]
-    const stack = { release: objects.release, services: objects.services as unknown as JsonMap[] }
-    const mayBeRenamed = planned.revision === null && !application.syncPolicy.disposable
-    const renamed = mayBeRenamed ? renamedReleaseTexts(stack, droppedStacks(writerInput)) : []
+    const lostData = application.syncPolicy.disposable ? nothingLost : checkPredecessors(objects, planned, predecessors)
     const beforeWave = drafts.some((one) => one.entry.wave > entry.wave) ? servicesToWrite(objects, planned.plan) : []
     const migrations = (beforeWave as unknown as JsonMap[]).flatMap(unlabelledMigrationWarnings)
-    return { claimed, refusals, writers, placement, renamed, migrations }
+    return { claimed, refusals, writers, placement, lostData, migrations }
   })
 }
 
 const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { observation }: Snapshot, signer: Signer): PlannedPart => {
   const { entry, planned } = draft
-  const { claimed, writers, placement, renamed, migrations } = conflicts
+  const { claimed, writers, placement, lostData, migrations } = conflicts
   const pitfalls = planned.sync === 'synced' ? [] : newPitfalls(draft.pitfalls, observation.objects).map(({ fault }) => faultLine(fault))
   const refused = [...new Set([...planned.refusals, ...pitfalls, ...conflicts.refusals.map(({ text }) => text)])]
   const oldRecords = observation.releases.swarmcliRecords(entry.name)
   const warnings = [...oldControllerWarning(entry.name, oldRecords), ...migrations, ...draft.warnings.map(faultLine)]
   const refusals = [...claimed, ...refused]
+  const emptied = [...lostData.emptied, ...placement.emptied]
   const notes: Note[] = [
     ...claimed.map((text): Note => ({ code: 'claimed-twice', text })),
     ...refused.map((text): Note => ({ code: 'refused', text })),
     ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
+    ...planned.drift.entries.flatMap(({ drift, name, why }): Note[] =>
+      drift === 'other-content' ? [{ code: 'warning', text: `secret ${name}: ${why}` }] : [],
+    ),
     ...(planned.unclaimed ? [unclaimedNote(application.name, entry.name)] : []),
     ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
-    ...[...renamed, ...placement.emptied, ...placement.warnings, ...writers.warnings].map((text): Note => ({
+    ...[...emptied, ...placement.warnings, ...writers.warnings].map((text): Note => ({
       code: 'warning',
       topic: 'volume',
       text,
@@ -218,7 +233,6 @@ const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { 
     one.health === 'degraded' ? { ...one, why: placement.away.get(one.service) ?? one.why } : one,
   )
   const { waits } = writers
-  const emptied = [...renamed, ...placement.emptied, ...writers.emptied]
   const { bindings, moves } = placement
   const explained = { ...planned, health: { ...planned.health, services } }
   return {
@@ -231,6 +245,7 @@ const partOf = (application: Application, draft: Draft, conflicts: Conflicts, { 
     refusalCauses,
     waits,
     emptied,
+    departedPredecessors: lostData.departed,
     bindings,
     moves,
   }

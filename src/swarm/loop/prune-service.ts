@@ -103,7 +103,12 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     throw new LeaseholdError('not_ready', `cannot reach the Swarm of ${row.application}: ${found.why}`)
   }
 
-  const planOne = async (row: ApplicationRow, others: DeclaredRelease[], askedMs: number, signal: AbortSignal): Promise<PlanAnswer> => {
+  const planOne = async (
+    row: ApplicationRow,
+    all: readonly ApplicationRow[],
+    askedMs: number,
+    signal: AbortSignal,
+  ): Promise<PlanAnswer> => {
     const application = specOf(row)
     const failed = (error: string, faults: readonly never[] = []): PlanAnswer => ({
       kind: 'failed',
@@ -116,7 +121,8 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     const rendered = await renderApplication(sources, application, row.spec_hash, null, signal, askedMs)
     if (!rendered.ok) return { kind: 'failed', application: row.application, error: rendered.error, faults: rendered.faults }
     const { clusterId, snapshots, swarm } = found.place
-    const around = { clusterId, controllerId, signer: identity.signer, others }
+    const hasDeparted = (name: string): boolean => !all.some((one) => one.application === name && one.state !== 'draining')
+    const around = { clusterId, controllerId, signer: identity.signer, others: declaredBy(all), hasDeparted }
     const snapshot = await snapshots.after(askedMs)
     const readOnly = { ...around, swarm, signal, trustedKeys: [], epoch: 0, ownsLease: () => false, now: () => store.now() }
     const now = await store.now()
@@ -155,7 +161,7 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
       const all = await rows()
       const wanted = name === undefined ? all : [all.find((row) => row.application === name) ?? (await rowOf(name))]
       const askedMs = context.time.monotonic()
-      const plans = await Promise.all(wanted.map((row) => planOne(row, declaredBy(all), askedMs, signal)))
+      const plans = await Promise.all(wanted.map((row) => planOne(row, all, askedMs, signal)))
       const sweeps = (await status()).sweeps.map((sweep) => (name === undefined ? sweep : sweepOfApplication(sweep, name)))
       return [...plans, ...sweeps.filter(({ items }) => items.length > 0).map((sweep): PlanAnswer => ({ kind: 'prune', sweep }))]
     },

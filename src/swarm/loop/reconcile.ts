@@ -18,10 +18,12 @@ import type { Tx } from '../../store/store.ts'
 import { createImages, type PinnedImage } from '../apply/images.ts'
 import { withRecordedVersions } from '../apply/situation.ts'
 import { obstacleTo } from '../sweep/context.ts'
+import { compareSecrets, uncomparedSecrets } from './adopted-secrets.ts'
 import { plannerFor, type CurrentPlan, type PlanContext } from './current-plan.ts'
 import { approvalStep, outcomeEnd, waitingEnd, type End } from './end.ts'
 import { statusOf, type Entry, type Shown } from './entry.ts'
 import { watchNewerCommit } from './newer-commit.ts'
+import { addsServiceWithMounts } from './predecessors.ts'
 import { preflight } from './preflight.ts'
 import { releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
 import { binderFor, bindServices, withBindings } from './placement.ts'
@@ -42,6 +44,8 @@ const deferMs = 15_000
 export interface ReconcileContext extends PlanContext {
   sources: Sources
   sweeper: Pick<Sweeper, 'beforeApply'>
+  /** The load of the app set that is in progress; null if there is none. */
+  appSetLoad(): Promise<void> | null
 }
 
 /** Another process is now active, so this one must report nothing more. */
@@ -253,7 +257,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     const planned = before === null ? null : await plan(before, snapshot(place))
     return fail(rendered.error, planned, rendered.faults, rendered.commit)
   }
-  const reading = snapshot(place)
+  let reading = snapshot(place)
   const { records, observation } = await reading
   // Sweeps must see the versioned names of configs and secrets as the declared ones, also while the plan is made.
   const versioned = (objects: ReleaseObjects) =>
@@ -261,6 +265,17 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
   entry.rendered = {
     ...rendered.rendered,
     releases: rendered.rendered.releases.map((one) => ({ ...one, objects: versioned(one.objects) })),
+  }
+  const declared = entry.rendered.releases.map(({ objects }) => objects)
+  // The same push may remove the application that has the new service's predecessor.
+  if (addsServiceWithMounts(declared, observation.objects)) await context.appSetLoad()
+  const comparisons = uncomparedSecrets(loop, application.name, declared, await reading)
+  const comparer = comparisons.length > 0 ? await swarms.writer(place, () => context.leader.isLeader(), signal) : null
+  if (comparer?.kind === 'may') {
+    const why = await compareSecrets(comparer.context, comparisons)
+    reading = place.snapshots.within(0)
+    // Without the result, a commit of the live content would restart the services.
+    if (why !== null) return fail(why, await plan(rendered.rendered, reading), [], rendered.rendered.commit)
   }
   let planned = await plan(rendered.rendered, reading)
   const releases = planned.parts.map(({ entry: release, objects, warnings, pitfalls }) => ({ entry: release, objects, warnings, pitfalls }))
@@ -273,7 +288,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     const bound = await bindServices(writer.context, binderFor(context.leader, application.name, planned), planned)
     if (bound.summary.length > 0) planned = await plan(rendered.rendered, place.snapshots.within(0))
   }
-  const emptied = application.syncPolicy.disposable ? [] : planned.parts.flatMap((part) => part.emptied)
+  const emptied = planned.parts.flatMap((part) => part.emptied)
   const unapproved = [...emptied, approvalStep(application.name)]
   const decision = decideSync({
     automated: application.syncPolicy.automated,

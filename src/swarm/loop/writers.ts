@@ -5,7 +5,6 @@ import type { JsonMap } from '../../lib/yaml/document.ts'
 import { newestOf } from '../model/history.ts'
 import type { DeclaredRelease } from '../model/places.ts'
 import type { DroppedServices, Refusal } from '../model/objects/dropped.ts'
-import { localDataOf } from '../model/objects/binding.ts'
 import type { VolumeLocations } from '../model/objects/placement.ts'
 import { servicesToWrite } from '../model/objects/published-ports.ts'
 import { sharingOf } from '../model/objects/sharing.ts'
@@ -15,13 +14,11 @@ import { reusableMountsOf, volumeMountsOf } from '../model/objects/volume-mounts
 import {
   anonymousVolumeWarnings,
   overlapReport,
-  emptiedVolumeTexts,
   startFirstWarnings,
   stoppingText,
   type DeclaredOverlap,
 } from '../model/objects/writer-text.ts'
 import { newlyWritten, overlapsOf, startsTasks, stoppingWriters, type Standing } from '../model/objects/writers.ts'
-import { renamedServiceTexts } from '../model/sweep/renamed.ts'
 import { lastRunsOn } from '../../store/swarm/last-runs.ts'
 import { hostnamesOn } from '../../store/swarm/volumes.ts'
 import type { Store } from '../../store/store.ts'
@@ -53,8 +50,6 @@ export interface WriterReport {
   /** The apply starts by itself once these have ended. */
   waits: string[]
   warnings: string[]
-  /** The warnings about data that a service would lose for an empty volume, unless its label allows that. */
-  emptied: string[]
 }
 
 const declaredSpec = (releases: readonly ReleaseObjects[], service: string): JsonMap | undefined =>
@@ -88,23 +83,14 @@ const waitsOf = (service: JsonMap, services: readonly LiveObject[], { observatio
 }
 
 export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: WriterInput): WriterReport => {
-  const { observation, locations, dropped = new Map() } = input
+  const { observation, dropped = new Map() } = input
   const { services } = observation.objects
   // A plan without a list of the services writes none.
-  if (!services.ok) return { refusals: [], waits: [], warnings: [], emptied: [] }
+  if (!services.ok) return { refusals: [], waits: [], warnings: [] }
   const restarting = services.list
     .filter(({ ID }) => plan.entries.some(({ id, restarts }) => restarts && id === ID))
     .map(({ Spec }) => Spec)
-  const withData = locations?.lastRuns.map(({ volume }) => volume) ?? []
-  const emptied = restarting.flatMap((live) => {
-    const declared = declaredSpec([objects], nameIn(live)) ?? live
-    return localDataOf(declared) === 'disposable' ? [] : emptiedVolumeTexts(live, declared, withData)
-  })
   const users = (objects.services as unknown as JsonMap[]).filter((service) => reusableMountsOf(service).length > 0)
-  const undeclared = services.list.filter(({ ID }) => plan.entries.some(({ id, action }) => action === 'delete' && id === ID))
-  const created = plan.entries.flatMap(({ kind, action, name }) => (kind === 'volume' && action === 'create' ? [name] : []))
-  const unwritten = created.filter((name) => !withData.includes(name))
-  emptied.push(...renamedServiceTexts({ release: objects.release, services: users }, undeclared, unwritten))
   const records = input.records.find(({ release }) => release === objects.release)
   const written = servicesToWrite(objects, plan).map(({ Name }) => Name)
   const declared = users.map((service) => ({ service, isWritten: written.includes(nameIn(service)) }))
@@ -117,8 +103,7 @@ export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: 
   return {
     refusals: overlap.refusals,
     waits: declared.flatMap(({ service, isWritten }) => (isWritten ? waitsOf(service, services.list, input) : [])),
-    warnings: [...overlap.warnings, ...users.flatMap(startFirstWarnings), ...restarting.flatMap(anonymousVolumeWarnings), ...emptied],
-    emptied,
+    warnings: [...overlap.warnings, ...users.flatMap(startFirstWarnings), ...restarting.flatMap(anonymousVolumeWarnings)],
   }
 }
 

@@ -1,9 +1,10 @@
 /** Taking over a stack that `docker stack deploy` created. It needs `adopt: true` on the release and a plan that is approved by its hash. */
-import { labelsIn, nameIn } from './diff/observed.ts'
+import { labelOf, labelsIn, nameIn } from './diff/observed.ts'
 import type { JsonMap } from '../../lib/yaml/document.ts'
 import type { SwarmKind } from '../../model/swarm/names.ts'
+import { compareDigests } from './digest.ts'
 import { keepLabelIn } from './objects/keep-label.ts'
-import { claimLabel, createdLabel, namespaceLabel, uidLabel } from './objects/stamp.ts'
+import { claimLabel, contentLabel, createdLabel, namespaceLabel, uidLabel } from './objects/stamp.ts'
 import type { Labels } from './objects/types.ts'
 
 /** It has exactly the declared name, is part of the stack, and has no label of any Leasehold controller. */
@@ -35,9 +36,22 @@ export const labelsFor = (kind: SwarmKind, wanted: Labels, live: JsonMap): Label
   ])
 }
 
+const otherPrefix = 'not:'
+
+/** The content label of an adopted secret that is known only to differ from the content with this digest. */
+export const otherThan = (digest: string): string => otherPrefix + digest
+
+export const differsFromGit = (secret: JsonMap): boolean => labelOf(secret, contentLabel)?.startsWith(otherPrefix) === true
+
+/** Whether the live secret was adopted, and its label does not tell whether it has the content with this digest. */
+export const needsComparison = (secret: JsonMap, digest: string): boolean => {
+  const content = labelOf(secret, contentLabel) ?? undefined
+  return labelOf(secret, createdLabel) === null && content !== otherThan(digest) && compareDigests(digest, content) === 'unknown'
+}
+
 export const adoptionNotes = {
-  secret: 'its content stays as it is, and the apply warns if git has another; pruning it needs a separate approval',
-  otherSecret: "its content differs from git's and was kept; to deploy git's content, give the secret another name",
+  secret: 'its content stays as it is, and counts as drift if git has another; pruning it needs a separate approval',
+  otherSecret: "its content differs from git's and was kept; commit the live content, or give the secret another name to deploy git's",
   volume: 'where it already exists, it keeps its data, and pruning it needs a separate approval',
 }
 

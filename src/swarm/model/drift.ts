@@ -1,4 +1,5 @@
 /** Drift: whether the live objects still match what the current revision deployed. It is independent of sync and health. */
+import { adoptionNotes, differsFromGit } from './adoption.ts'
 import type { BoundClaim } from './claims.ts'
 import type { Change } from './diff/changes.ts'
 import { rolledBackText, serviceChanges, wasRolledBack } from './diff/compare.ts'
@@ -11,7 +12,8 @@ import { specUses } from './sweep/wanted.ts'
 import { isSuperseded } from './objects/versions.ts'
 import { withoutScheduledRuns } from './role.ts'
 
-export type DriftKind = 'modified' | 'missing' | 'unexpected' | 'rolled-back'
+/** `other-content`: an adopted secret differs from git. No sync corrects that, because either side may be the right one. */
+export type DriftKind = 'modified' | 'missing' | 'unexpected' | 'rolled-back' | 'other-content'
 
 export interface DriftEntry {
   kind: SwarmKind
@@ -68,8 +70,8 @@ const liveEntriesOf = (observed: Observed, kind: ListedKind): LiveEntry[] | null
 }
 
 /**
- * If any kind could not be listed, the drift is unknown. The content of a config or secret cannot drift: it is immutable, so different
- * content means an object with a different id.
+ * If any kind could not be listed, the drift is unknown. The content of a config or secret is immutable, so only an adopted secret can
+ * have its recorded id and other content.
  */
 export const driftOf = (input: DriftInput): Drift => {
   const unknown: string[] = []
@@ -93,6 +95,7 @@ const driftOfKind = (kind: ListedKind, liveEntries: readonly LiveEntry[], input:
     const isLabelled = one.labels[uidLabel] === input.uid || (kind === 'network' && one.id === claim.object)
     if ((claim.object !== null && one.id !== claim.object) || !isLabelled)
       return [entry(claim.name, 'modified', 'was replaced by a different object with the same name')]
+    if (kind === 'secret' && differsFromGit(one.object.Spec)) return [entry(claim.name, 'other-content', adoptionNotes.otherSecret)]
     if (kind !== 'service') return []
     return driftOfService(one.object, claim.name, input, entry)
   })

@@ -13,6 +13,8 @@ export interface Declaration extends GateApplication {
   progress: Progress
   /** For each refusal of its current commit, the live service that causes it; null if it has another cause. */
   refusalCauses: readonly (string | null)[]
+  /** The releases of departed applications in whose place its services would start empty. */
+  departedPredecessors: readonly string[]
   /** Its current commit is deployed at its destination. */
   converged: boolean
   rollout: Rollout
@@ -45,6 +47,7 @@ export const declarationOf = (entry: Entry, found: string | null): Declaration =
     policy,
     progress,
     refusalCauses: current && shown.sync === 'out-of-sync' ? entry.refusalCauses : [],
+    departedPredecessors: entry.departedPredecessors,
     converged: synced,
     rollout: entry.rollout,
     history: entry.rolloutHistory,
@@ -65,6 +68,7 @@ export const basisOf = ({ applications, ...rest }: Declarations): string =>
       one.plan,
       one.progress,
       one.refusalCauses,
+      one.departedPredecessors,
       one.converged,
       one.unread,
       one.rollout.state,

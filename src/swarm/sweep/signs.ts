@@ -72,6 +72,12 @@ interface RolloutTerms extends RolloutWait {
 export const rolloutTerms = (sweep: Sweep, unit: Dropped & Pick<Unit, 'release'>, removal?: PruneRemoval): RolloutTerms => {
   const terms: RolloutTerms = { ...noWait, proof: [] }
   if (isDisposable(sweep.declared, unit)) return terms
+  // Deleting a predecessor would end its successor's wait for an approval.
+  const successor = sweep.declared.applications.find(
+    (one) => one.clusterId === sweep.clusterId && one.departedPredecessors.includes(unit.release),
+  )
+  if (successor !== undefined)
+    terms.waitsFor = `${successor.application} would start empty in place of this release: see "leasehold swarm plan ${successor.application}"`
   const kept = removal?.body.overrides ?? []
   const comparedSince = removal?.body.neighbours === undefined ? null : removal.body.scaledAt
   for (const declaration of dependentsOf(sweep, unit)) {

@@ -1,6 +1,7 @@
 /** Adopting a stack that was deployed by hand, on a fake Swarm. */
 import { describe, expect, it } from 'vitest'
 import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { pruneWorld, shop, wholeShop } from '../../support/prune-sweeps.ts'
 import { playedNode } from '../../support/prune-volumes.ts'
 
@@ -54,7 +55,7 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
   it.each([
     ['hunter2', false],
     ['by hand', true],
-  ])('keeps the secret %j, and warns once if git has other content', async (key, warns) => {
+  ])('keeps the secret %j, and warns if git has other content', async (key, warns) => {
     const w = await world({ key })
     const { outcome, text } = await w.apply((await w.plan()).hash)
     expect([outcome, text.includes("secret shop_key: its content differs from git's"), text.includes(key)]).toEqual([
@@ -175,10 +176,93 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'failed' })
     w.wire.before = () => null
     expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'applied' })
-    expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none' })
+    expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'detected' })
     w.repo.commit({ 'key.txt': `${shop['key.txt']}!` })
     await w.pass()
     expect(w.names('shop_key')).toHaveLength(2)
+  })
+})
+
+describe('an adopted secret', { timeout: 120_000 }, () => {
+  const adopted = async ({ key = 'by hand', name, automated = true } = {}) => {
+    const w = await world({ key })
+    const compose = JSON.parse(shop['shop.yml'])
+    compose.secrets.key.name = name
+    w.repo.commit({ 'shop.yml': JSON.stringify(compose) })
+    w.declare({ name: 'shop', automated, more: { driftDetection: 'live' } })
+    await w.pass()
+    await w.apply((await w.plan()).hash)
+    const { version } = w.service('shop_app')
+    return {
+      ...w,
+      shown: () => w.prune().service.application('shop'),
+      isUntouched: () => w.service('shop_app').version === version,
+      async edit(content: string) {
+        w.repo.commit({ 'key.txt': content })
+        await w.pass()
+      },
+    }
+  }
+
+  it('that differs from git is drift, and starts no sync', async () => {
+    const w = await adopted()
+    const from = w.fake.calls.length
+    await w.pass(3)
+    expect(await w.shown()).toMatchObject({ sync: 'synced', drift: 'detected', error: null })
+    expect((await w.plan()).text).toEqual(mentions("secret shop_key: its content differs from git's", 'commit the live content'))
+    expect([(await w.apply()).outcome, w.fake.calls.slice(from).filter((call) => /^POST \/(secrets|services)/.test(call))]).toEqual([
+      'unchanged',
+      [],
+    ])
+  })
+
+  it.each([
+    ['its own name', {}],
+    ['"name:"', { name: 'shop_key' }],
+    ['manual sync', { automated: false }],
+  ])('is no drift once git has its content, and nothing restarts, under %s', async (_, options) => {
+    const w = await adopted(options)
+    await w.edit('by hand')
+    if (options.automated === false) await w.apply((await w.plan()).hash)
+    expect([await w.shown(), w.isUntouched(), w.names('shop_key')]).toMatchObject([
+      { sync: 'synced', drift: 'none', error: null },
+      true,
+      ['shop_key'],
+    ])
+  })
+
+  it.each(['by hand', 'hunter2'])('with the content %j is rotated by any other edit', async (key) => {
+    const w = await adopted({ key })
+    await w.edit('rotated')
+    expect([await w.shown(), w.isUntouched(), w.names('shop_key').length]).toMatchObject([{ sync: 'synced', drift: 'none' }, false, 2])
+  })
+
+  it('refuses any other edit under "name:"', async () => {
+    const w = await adopted({ name: 'shop_key' })
+    await w.edit('rotated')
+    expect([(await w.shown()).error, w.isUntouched()]).toEqual([mentions('immutable'), true])
+    await w.edit('hunter2')
+    expect(await w.shown()).toMatchObject({ sync: 'synced', drift: 'detected', error: null })
+  })
+
+  it('restarts nothing while it cannot be compared', async () => {
+    const w = await adopted()
+    w.wire.before = (call) => call.startsWith('POST /secrets') && Promise.reject(new Error('connection lost'))
+    await w.edit('by hand')
+    expect((await w.shown()).error).toEqual(mentions('shop_key could not be compared'))
+    w.wire.before = () => null
+    await w.pass()
+    expect([await w.shown(), w.isUntouched()]).toMatchObject([{ sync: 'synced', drift: 'none' }, true])
+  })
+
+  it.each([
+    ['by hand', 'detected'],
+    ['hunter2', 'none'],
+  ])('with the content %j, which an earlier version did not record, has the drift %s', async (key, drift) => {
+    const w = await adopted({ key })
+    w.fake.change('secret', 'shop_key', ({ Labels: labels }) => delete labels['leasehold.content'])
+    await w.pass()
+    expect([await w.shown(), w.isUntouched()]).toMatchObject([{ sync: 'synced', drift }, true])
   })
 })
 
@@ -200,7 +284,7 @@ describe('adopted data under volume pruning', { timeout: 120_000 }, () => {
     compose.services.app.image = 'app:2'
     commit()
     await w.pass()
-    expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none' })
+    expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', error: null })
     w.declare()
     await w.pass(5)
     return { ...w, node }

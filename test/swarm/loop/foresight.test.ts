@@ -147,6 +147,70 @@ describe('a stalled service', { timeout: 120_000 }, () => {
     await w.push({ app, api: { image: 'api:1' } })
     expect(w.isWritten()).toBe(isWritten)
   })
+
+  it.each([
+    ['rejected', 'error from registry: authentication required', false],
+    ['rejected', 'unauthorized: token expired', false],
+    ['rejected', 'manifest for app:2 not found', false],
+    ['rejected', 'no space left on device', false],
+    ['failed', 'No such image: app:2', true],
+  ])('is decided by the state %s, not by the text %j', async (state, error, isWritten) => {
+    const w = await stalled({ ...pull, state, error })
+    for (const A of ['b', 'c']) await w.push({ app: two({ ...v2, environment: { A } }), api: { image: 'api:1' } })
+    await w.apply()
+    expect(w.isWritten()).toBe(isWritten)
+  })
+
+  const mounting = (source: string, more = {}) =>
+    two({ ...v1, volumes: [{ type: 'tmpfs', target: source }], environment: { A: 'a' }, ...more })
+
+  it.each([
+    ['the mount that the update added', mounting('/other'), true],
+    ['the variable that the update added', mounting('/bad', { environment: { A: 'b' } }), false],
+    ['a field that the serving replica has too', mounting('/bad', { command: ['run'] }), false],
+    ['the image', mounting('/bad', { image: 'api:1' }), true],
+  ])('after a rejected mount meets a change of %s', async (_, app, isWritten) => {
+    const w = await world({ app: two(v1) })
+    const template = structuredClone(w.service('shop_app').spec.TaskTemplate)
+    await w.push({ app: mounting('/bad') })
+    w.fake.pause('shop_app')
+    w.fake.tasks.set('shop_app', [{ ...pull, error: 'invalid mount config' }, { template }])
+    const { version } = w.service('shop_app')
+    await w.push({ app })
+    expect(w.service('shop_app').version !== version).toBe(isWritten)
+  })
+
+  it.each([
+    ['keeps its image', v1, 1],
+    ['has a new image too', v2, 2],
+  ])('is not upgraded by an apply after a rejected mount, if it %s', async (_, { image }, number) => {
+    const w = await world({ app: two(v1) })
+    const template = structuredClone(w.service('shop_app').spec.TaskTemplate)
+    w.tags.set('app:2', digest(2))
+    await w.push({ app: mounting('/bad', { image }) })
+    w.fake.pause('shop_app')
+    w.fake.tasks.set('shop_app', [{ ...pull, error: 'invalid mount config' }, { template }])
+    const { version } = w.service('shop_app')
+    w.tags.set(image, digest(9)).set(w.image(), digest(number))
+    expect([(await w.apply()).outcome, w.service('shop_app').version]).toEqual(['failed', version])
+  })
+})
+
+describe('a replica that is rejected outside an update', { timeout: 120_000 }, () => {
+  it.each([
+    ['keeps its digest while the registry has it', true, 1],
+    ["gets its tag's digest once the registry has lost its own", false, 2],
+  ])('is retried only by an apply, and %s', async (_, hasDigest, number) => {
+    const w = await world({ app: { ...v1, deploy: { replicas: 2 } } })
+    w.fake.tasks.set('shop_app', [{ state: 'rejected', desiredState: 'shutdown', error: 'unauthorized: token expired' }, {}])
+    w.tags.set('app:1', digest(2))
+    if (hasDigest) w.tags.set(w.image(), digest(1))
+    const { version, spec } = structuredClone(w.service('shop_app'))
+    await w.pass()
+    expect(w.service('shop_app').version).toBe(version)
+    expect([(await w.apply()).outcome, w.image()]).toEqual(['applied', `app:1@${digest(number)}`])
+    if (hasDigest) expect(w.service('shop_app').spec.TaskTemplate).toMatchObject(spec.TaskTemplate)
+  })
 })
 
 describe('a setting that Docker deploys differently', { timeout: 120_000 }, () => {
@@ -156,12 +220,24 @@ describe('a setting that Docker deploys differently', { timeout: 120_000 }, () =
     [stack('environment: {V: 1.30}'), mentions('"1.30"', '"1.3"')],
     [stack('environment: {<<: *env}', 'x-env: &env {V: 0123}'), mentions('"0123"', '"83"')],
     [stack('environment: {PASSWORD: 0123}'), expect.stringMatching(/^(?!.*(0123|"83")).*PASSWORD/)],
+    [stack('read_only: true\n    tmpfs: [/tmp]'), mentions('Swarm ignores tmpfs', '{type: tmpfs, target: /tmp}')],
+    [stack('read_only: true\n    tmpfs: /run:noexec,size=1m'), mentions('{type: tmpfs, target: /run, tmpfs: {size: 1048576}}')],
+    [stack('read_only: true\n    volumes: [{type: tmpfs, target: /run, tmpfs: {size: 1048576}}]\n    tmpfs: /run'), null],
+    [stack('read_only: true\n    shm_size: 1g'), null],
+    [stack('tmpfs: [/tmp]'), null],
     [stack('environment: {V: "1.30", W: 1.5, COMMIT: e1234567}'), null],
   ])('is refused where it is new: %j', async (text, error) => {
     const w = await world({ app: v1 })
     w.write(text)
     await w.pass()
     expect((await w.shown()).error).toEqual(error)
+  })
+
+  it('blocks no service that is already read-only', async () => {
+    const w = await world(stack('read_only: true'))
+    w.write(stack('read_only: true\n    tmpfs: [/tmp]\n    command: [run]'))
+    await w.pass()
+    expect([await w.shown(), await w.planText()]).toMatchObject([{ error: null, sync: 'synced' }, mentions('tmpfs is ignored')])
   })
 
   it('stays a warning where it is deployed', async () => {

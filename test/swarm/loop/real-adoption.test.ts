@@ -68,9 +68,12 @@ serviceOr(
       expect(plan.releases[0].entries.flatMap(({ changes }) => changes)).toEqual([])
       await w.prune().service.apply('hand', { actor: root, approve: plan.hash })
       await w.pass()
-      expect(await w.prune().service.application('hand')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
+      expect(await w.prune().service.application('hand')).toMatchObject({ sync: 'synced', drift: 'detected', error: null })
       const { ended } = await w.prune().service.application('hand')
       expect(ended.text.match(/secret \w+(?=: its content differs)/g)).toEqual(['secret hand_other'])
+      w.repo.commit({ 'other.txt': 'by hand' })
+      await w.pass()
+      expect(await w.prune().service.application('hand')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
       await w.running(2)
       expect(await ids()).toEqual(before)
 

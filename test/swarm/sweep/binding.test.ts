@@ -150,8 +150,9 @@ describe('a binding', { timeout: 120_000 }, () => {
     const w = await deployed()
     const before = await taskIds(w)
     w.commit({ db: service })
-    expect((await w.prune().service.plan('shop'))[0].plan.text).not.toContain('restarts')
-    await w.pass()
+    const [{ plan }] = await w.prune().service.plan('shop')
+    expect(plan.text).not.toContain('restarts')
+    await w.apply({ approve: plan.hash })
     expect([w.bound(), await taskIds(w), await w.notes()]).toEqual([undefined, before, notes])
   })
 

@@ -153,7 +153,7 @@ describe('a renamed release', long, () => {
     w.repo.commit({ 'shop.releases.yaml': declared, ...Object.fromEntries(files) })
     return w.pass()
   }
-  const why = mentions('release store would start empty', 'undeclared release pg', 'pg_data', 'allow.volumes', '--approve')
+  const why = mentions('service store_db would start empty', 'undeclared service pg_db', 'pg_data', 'allow.volumes', '--approve')
 
   it.each([
     ['no pruning', {}],

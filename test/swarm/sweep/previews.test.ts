@@ -55,7 +55,7 @@ it.each(
     [
       false,
       [
-        [8, mentions('pr3 would start empty')],
+        [8, mentions('pr3_', 'would start empty')],
         [8, mentions('renamed to pr3')],
         [12, mentions('declares no releases any more')],
       ],

@@ -119,7 +119,7 @@ serviceOr(
         [{ api: { ...api, image: image.replace(/1$/, '2') } }, 'wait', 'registry lookup'],
         [{ db: { ...db, volumes: ['other:/data'] } }, 'wait', 'loses its volume wait_data'],
         [{ db: { ...db, deploy: elsewhere } }, 'wait', `is on node ${swarm.node(2).hostname}`],
-        [{}, 'renamed', 'undeclared release wait'],
+        [{}, 'renamed', 'undeclared service wait_db'],
       ]) {
         await w.healthy()
         w.commit(services, release)

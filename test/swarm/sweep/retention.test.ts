@@ -355,6 +355,8 @@ describe('a renamed release', { timeout: 120_000 }, () => {
     const services = { app: { image: 'app:1' }, main: { image, volumes: ['pgdata:/data'] } }
     w.repo.commit({ 'api.yml': JSON.stringify({ services, volumes: { pgdata: {} } }) })
     await w.drop()
+    await approveEmptyStart(w)
+    await w.pass(3)
     expect([await w.stages(), (await w.item()).why.includes('merged into api')]).toEqual([[`db ${stage}`], stage === 'waiting'])
   })
 

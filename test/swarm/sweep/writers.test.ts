@@ -235,7 +235,7 @@ describe('a new writer', { timeout: 120_000 }, () => {
 
 describe('a writer that already runs', { timeout: 120_000 }, () => {
   it('gets no warning for a dropped sidecar, but one for start-first on a single replica', async () => {
-    const w = await deployed({}, { db, backup })
+    const w = await deployed({}, { db: { ...db, deploy: { replicas: 3 } }, backup })
     await w.push({ db: { ...db, deploy: { replicas: 2, update_config: { order: 'start-first' } } } })
     expect(await w.notes()).toEqual([mentions('several replicas')])
     await w.push({ db: { ...db, deploy: { update_config: { order: 'start-first' } } } })

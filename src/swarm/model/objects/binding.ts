@@ -18,7 +18,7 @@ export const localDataOf = (spec: JsonMap): 'disposable' | 'shared' | null => {
 
 export const replicasOf = (spec: JsonMap): number => Number(valueAt(spec, ['Mode', 'Replicated', 'Replicas']) ?? 1)
 
-const isGlobal = (spec: JsonMap): boolean => ['Global', 'GlobalJob'].some((mode) => valueAt(spec, ['Mode', mode]) !== undefined)
+export const isGlobal = (spec: JsonMap): boolean => ['Global', 'GlobalJob'].some((mode) => valueAt(spec, ['Mode', mode]) !== undefined)
 
 /** Whether the service has at most one replica, and a local volume whose data it must not leave. */
 export const staysWithData = (spec: JsonMap): boolean =>

@@ -4,7 +4,7 @@ import { nameIn, type Listing, type LiveObject, type LiveTask } from '../diff/ob
 import { isWriting, type ReleasePlan } from '../diff/plan.ts'
 import type { JsonMap } from '../../../lib/yaml/document.ts'
 import { restartOf } from '../role.ts'
-import { boundNode } from './binding.ts'
+import { boundNode, staysWithData } from './binding.ts'
 import {
   movesOf,
   nodeNames,
@@ -60,11 +60,10 @@ export const checkPlacement = (objects: ReleaseObjects, plan: ReleasePlan, input
     const moves = movesOf(declared, locations)
     // The origin is needed until the commit that chooses a node is deployed.
     report.moves.push(...moves.map((one) => (isWriting(entry) ? { ...one, isSettled: false } : one)))
-    report.warnings.push(
-      ...moves.flatMap(({ text, isSettled }) => (isSettled ? [] : (text ?? []))),
-      ...replicasWarning(declared, locations),
-    )
+    report.warnings.push(...moves.flatMap(({ text, isSettled }) => (isSettled ? [] : (text ?? []))))
     const service = services.list.find(({ ID }) => ID === entry.id)
+    // The step from one replica to several needs an approval, which has its own advice.
+    if (!staysWithData(service?.Spec ?? {})) report.warnings.push(...replicasWarning(declared, locations))
     const { node, bindFirst, bindsAtStart, refusal } = placementOf(declared, service, facts)
     if (isWriting(entry) && refusal !== undefined && !(refusal.isNew && policy.disposable)) report.refusals.push(refusal.text)
     const isChecked = isWriting(entry) && refusal === undefined && !policy.disposable

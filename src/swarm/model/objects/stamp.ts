@@ -13,7 +13,7 @@ export const claimLabel = 'leasehold.claim'
 /** Prune deletes a config or secret only with this label: this controller created it, or adopted a config whose content equals git's. */
 export const createdLabel = 'leasehold.created'
 
-/** On secrets only: the keyed digest of the content, written in the call that creates the secret. */
+/** On secrets only: the keyed digest of the content, written in the call that creates the secret, or that compares an adopted one. */
 export const contentLabel = 'leasehold.content'
 
 /** Users may not set these labels, because Leasehold and Docker track ownership with them. */

@@ -6,7 +6,6 @@ import { anonymousVolumesOf } from '../sweep/specs.ts'
 import { overlapsItself } from './binding.ts'
 import { removalAdvice, removeCommand, type DroppedServices, type Refusal } from './dropped.ts'
 import { sharingAdvice, sharingLabel } from './sharing.ts'
-import { hasWritableBindAt, reusableMountsOf, type VolumeMount } from './volume-mounts.ts'
 import type { Overlap, Standing, StoppingWriter } from './writers.ts'
 
 /** An overlap with the declared service that it concerns. */
@@ -106,32 +105,6 @@ export const startFirstWarnings = (declared: JsonMap): string[] => {
   return [
     `service ${name} is deployed with stop-first instead of start-first, or two of its tasks would write to one volume: set stop-first; ${sharingAdvice([declared], () => [name])}`,
   ]
-}
-
-/**
- * Describes each volume or bind mount that the declared service loses for an empty one. A volume's key is part of its name, so renaming the key does that.
- * @param written the volumes that have a recorded last run
- */
-export const emptiedVolumeTexts = (live: JsonMap, declared: JsonMap, written: readonly string[]): string[] => {
-  const onlyIn = (spec: JsonMap, other: JsonMap): VolumeMount[] =>
-    reusableMountsOf(spec).filter(({ name }) => !reusableMountsOf(other).some((one) => one.name === name))
-  const gained = onlyIn(declared, live)
-  const lostVolumes = onlyIn(live, declared).flatMap(({ name, path, isRemote }) => {
-    const loses = `service ${nameIn(live)} loses its volume ${name}, and mounts`
-    if (anonymousVolumesOf(declared).includes(path)) return [`${loses} an empty anonymous one instead: give the mount its source again`]
-    if (hasWritableBindAt(declared, path)) return [`${loses} a host folder instead: first copy the data there`]
-    const next = gained.find((one) => one.path === path) ?? gained[0]
-    if (next === undefined || written.includes(next.name) || (isRemote && next.isRemote)) return []
-    return [
-      `${loses} ${next.name} instead, which starts empty if it is new: unless you have copied the data there, set "name: ${name}" on the new volume`,
-    ]
-  })
-  const lostBinds = gained
-    .filter(({ name, path, isLocal }) => isLocal && !written.includes(name) && hasWritableBindAt(live, path))
-    .map(
-      ({ name, path }) => `service ${nameIn(live)} loses its bind mount at ${path}, and mounts ${name} instead: first copy the data there`,
-    )
-  return [...lostVolumes, ...lostBinds]
 }
 
 /** Swarm deletes an anonymous volume with its container. @param live the spec of a service whose tasks an apply may replace */

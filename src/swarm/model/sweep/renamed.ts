@@ -1,8 +1,6 @@
-/** Recognizes a renamed release or service. Its volumes get new names, so it starts empty and looks healthy. */
-import { nameIn, type LiveObject } from '../diff/observed.ts'
+/** Recognizes a renamed release, so that prune keeps the volumes that it left behind. Its successor starts empty and looks healthy. */
 import type { JsonMap } from '../../../lib/yaml/document.ts'
 import { repositoryOf } from '../image.ts'
-import { localDataOf } from '../objects/binding.ts'
 import { volumeMountsOf } from '../objects/volume-mounts.ts'
 
 interface Stack {
@@ -45,34 +43,3 @@ export const volumesMergedAway = (dropped: Stack, receiver: Stack, created: read
   )
   return [...new Set(matched.map(({ name }) => name))]
 }
-
-const withData = ({ release, services }: Stack): Stack => ({
-  release,
-  services: services.filter((one) => localDataOf(one) !== 'disposable'),
-})
-
-/**
- * Why a release that was never deployed would start empty in place of others.
- * @param dropped the application's undeclared releases, with their live services
- */
-export const renamedReleaseTexts = (added: Stack, dropped: readonly Stack[]): string[] =>
-  dropped.flatMap((one) => {
-    const volumes = volumesLeftBehind(withData(one), withData(added)).join(', ')
-    if (volumes === '') return []
-    return [
-      `release ${added.release} would start empty in place of the undeclared release ${one.release}, whose data is in ${volumes}: to keep the data, restore the release's name, or give the new volumes those names with "name:" and add them to the application's allow.volumes`,
-    ]
-  })
-
-/**
- * Why a service that is renamed together with its volume would start empty.
- * @param dropped the live services that the release no longer declares
- * @param created the release's new volumes
- */
-export const renamedServiceTexts = (stack: Stack, dropped: readonly LiveObject[], created: readonly string[]): string[] =>
-  dropped.flatMap(({ Spec: service }) =>
-    volumesMergedAway(withData({ ...stack, services: [service] }), withData(stack), created).map(
-      (volume) =>
-        `a service would start empty in place of the undeclared service ${nameIn(service)}, whose data is in ${volume}: to keep the data, set "name: ${volume}" on the new volume`,
-    ),
-  )
