@@ -59,6 +59,10 @@ const awaitDeletion = async (holder: Holder, before: LeaseView, released: LeaseV
     onError,
     workingMs,
   })
+  for (const disk of lease.cleanup.leftBehind ?? [])
+    holder.reporter.warn(
+      `disk ${disk} was made with the machine of ${lease.id}, but is not on record. It stays billed until you delete it at the provider`,
+    )
   if (final) {
     await holder.keeper.settle(lease)
     const { hidden } = lease.cleanup

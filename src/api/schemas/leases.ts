@@ -48,6 +48,11 @@ export const Cleanup = closed({
   goneAt: timeOrNull(),
   stuck: flag({ description: 'True from the third consecutive failure.' }),
   hidden: may(text({ description: 'Only with `gone`: why the provider hid the box instead of deleting it. No call can do more.' })),
+  leftBehind: may(
+    Type.Array(text(), {
+      description: 'Disks that the provider created with the machine, and that are not deleted because no record has their ids.',
+    }),
+  ),
   heldBy: textOrNull(),
   closedBy: textOrNull({
     description: 'Who closed it without verification: an operator, or `system` if another removal took over. Null if it was not closed.',
@@ -146,6 +151,12 @@ export const Lease = component(
     services: may(described(Type.Array(text()), 'The names of the services beside the box. Present if it has any.')),
     cleanup: Cleanup,
     status: may(described(shownStatus, 'Its state, its deletion and what blocks that.')),
+    machineEndsAt: may(
+      timeOrNull({
+        description:
+          'Only in direct mode: a hold or freeze has moved the end of this cloud machine or pod past `expiresAt`. Null: it has no end.',
+      }),
+    ),
     expired: may(
       described(
         closed({

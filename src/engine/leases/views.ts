@@ -2,7 +2,7 @@
 import { byId } from '../../lib/by-id.ts'
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
-import { failingOf, goneOf, isOutOfReach, refusalOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
+import { baselineOf, failingOf, goneOf, isOutOfReach, refusalOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
 import { noBackstopText } from '../../model/keeping/backstop.ts'
 import { abandonedByForkText, isAbandonedByFork } from '../../model/installation/stop.ts'
 import { keepsFailing } from '../../model/removal/retry.ts'
@@ -82,6 +82,7 @@ const cleanupOf = (
   removal: RemovalRow | undefined,
 ): CleanupView => {
   const refusal = removal && refusalOf(removal)
+  const leftBehind = removal && baselineOf(removal)?.leftBehind
   if (removal)
     return {
       state: cleanupState({ state: removal.state, failedAt: removal.failed_at, heldBy: removal.held_by }),
@@ -105,6 +106,7 @@ const cleanupOf = (
       leftTo: null,
       ...(refusal && { needsPerson: true, refusal }),
       ...(removal.closed_at === null && removal.closed_reason !== null && { hidden: removal.closed_reason }),
+      ...(leftBehind && { leftBehind: [...leftBehind] }),
       ...(isOutOfReach(removal) && { accountUnreachable: true }),
     }
   if (lease.returned_at !== null) return { ...noCleanup, state: 'returned' }

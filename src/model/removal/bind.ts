@@ -197,6 +197,9 @@ const binding = (
   // A member whose tags a discard has waived still needs that discard at every read.
   const isWaived = (found: Found): boolean => removal.attempt.discard?.signs.includes(lostTagKey(found, 'ref')) === true
   const untagged = sorted.filter(({ found }) => isUntagged(found) && !isWaived(found)).map(({ found }) => nameOf(found.resource))
+  const leftBehind = sorted
+    .flatMap(({ found }) => found.madeWith?.filter((id) => found.leavesBehind?.includes(id)) ?? [])
+    .filter((id) => !members.some(({ nativeId }) => nativeId === id))
   const baseline: Baseline = {
     boundAt: 0,
     ...(earlier.length === 0 ? {} : { before: earlier.map(nameOf) }),
@@ -208,6 +211,7 @@ const binding = (
       takesAlong: found.takesAlong ?? null,
     })),
     ...(absentKinds.length === 0 ? {} : { absentKinds }),
+    ...(leftBehind.length === 0 ? {} : { leftBehind }),
   }
   const vanished = removal.kind === 'leased' && continues ? absent.find(({ identity }) => isMachine(removal, identity)) : undefined
   const waitingDisks = vanished ? members.filter(({ kind }) => isUnexplained(vanished.cause) && diskKinds.includes(kind)) : null

@@ -13,6 +13,7 @@ export interface Found extends ReadMember {
   name?: string
   launchedAt?: number | null
   attachedAt?: number | null
+  madeWith?: readonly string[]
   version?: string
   unchecked?: string
   /** Why its signed tag is not this installation's; null if it verifies or none is expected. */

@@ -66,6 +66,8 @@ export interface Baseline {
   vanished?: { disksUntil: number | null }
   /** Kinds that a complete group has and this one lacked when it was bound. */
   absentKinds?: readonly string[]
+  /** The native ids of disks that were made with the machine and outlast it, but are no members, because no record has their ids. */
+  leftBehind?: readonly string[]
   members: readonly Pick<BoundMember, 'immutableId' | 'labelsHash' | 'attachedTo' | 'takesAlong'>[]
 }
 

@@ -28,6 +28,8 @@ export interface CleanupView {
   stuck: boolean
   /** Only with `gone`: why the provider hid the box instead of deleting it. No call can do more. */
   hidden?: string
+  /** Disks that the provider created with the machine, and that are not deleted because no record has their ids. */
+  leftBehind?: string[]
   heldBy: string | null
   /** Who closed it without verification: an operator, or `system` if another removal took over. Null if it was not closed. */
   closedBy: string | null
@@ -108,6 +110,8 @@ export interface LeaseView {
   cleanup: CleanupView
   /** Its state, its deletion and what blocks that. */
   status?: ShownStatus
+  /** Only in direct mode: a hold or freeze has moved the end of this cloud machine or pod past `expiresAt`. Null: it has no end. */
+  machineEndsAt?: string | null
   /** Only in direct mode: the lease of this Docker or process box is past its expiry, and stays active until a cleanup. */
   expired?: {
     box: 'stopped' | 'running' | 'unknown'

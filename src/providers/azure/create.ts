@@ -1,4 +1,4 @@
-/** Creates a public IP, a NIC and a VM, then tags the VM's disk. Every step can be repeated with the same attempt token, and none deletes anything. */
+/** Creates a public IP, a NIC and a VM, then tags the VM's disks. Every step can be repeated with the same attempt token, and none deletes anything. */
 import { randomBytes } from 'node:crypto'
 import { errorText } from '../../lib/redact.ts'
 import { sshKeyPair } from '../../lib/ssh-key.ts'
@@ -19,6 +19,7 @@ import {
   baseName,
   describe,
   idOf,
+  imageDisksOf,
   immutableIdOf,
   isEphemeral,
   linkedId,
@@ -110,17 +111,17 @@ const nicProperties = ({ subnet, securityGroup }: Network, address: string | nul
   }
 }
 
-/** Azure creates the OS disk itself, possibly without tags. It is tagged only while it is the same disk, attached to this VM alone. */
-const adoptDisk = async (arm: Arm, base: string, tags: Tags, vm: ArmResource): Promise<ResourceIdentity | null> => {
-  const id = idOf(arm, 'disk', base)
-  const before = isEphemeral(vm) ? null : await getExact<ArmResource>(arm, id)
+/** Azure creates the disks itself, possibly without tags. One is tagged only while it is the same disk, attached to this VM alone. */
+const adoptDisk = async (arm: Arm, id: string, tags: Tags, vm: ArmResource): Promise<ResourceIdentity | null> => {
+  const base = vm.name.toLowerCase()
+  const before = await getExact<ArmResource>(arm, id)
   if (!before) {
-    if (isEphemeral(vm) || vm.properties.provisioningState !== 'Succeeded') return null
+    if (vm.properties.provisioningState !== 'Succeeded') return null
     throw new Error(`the disk of ${base} is not visible yet`)
   }
   const check = (disk: ArmResource | null): ArmResource => {
     if (disk?.managedBy && linkedId(arm, disk.managedBy) === base && immutableIdOf(disk) === immutableIdOf(before)) return disk
-    throw new Error(`${before.name} is not the OS disk that was created with ${base}`)
+    throw new Error(`${before.name} is not the disk that was created with ${base}`)
   }
   const [present, own] = [Object.values(ownershipOf(tagsOf(check(before)))), Object.values(ownershipOf(tags))]
   if (present.some((value, index) => value !== null && value !== own[index]))
@@ -159,8 +160,12 @@ export const createVm = async (arm: Arm, request: CreateRequest, { record }: Cre
     const { identity, operation, resource: accepted } = await create('vm', body)
     stage = 'launched'
     resource = identity
-    const disk = await adoptDisk(arm, base, tags, await settled(arm, idOf(arm, 'vm', base), accepted))
-    if (disk) await record?.(disk)
+    const vm = await settled(arm, idOf(arm, 'vm', base), accepted)
+    const osDisks = isEphemeral(vm) ? [] : [idOf(arm, 'disk', base)]
+    for (const id of [...osDisks, ...imageDisksOf(arm, vm)]) {
+      const disk = await adoptDisk(arm, id, tags, vm)
+      if (disk) await record?.(disk)
+    }
     // If provisioning failed, the engine reads the reason from the operation.
     return { kind: 'created', resource, ready: false, ...(operation === undefined ? {} : { operation }) }
   } catch (error) {

@@ -11,24 +11,31 @@ import { describe, idOf, kinds, type ArmResource, type Kind } from './resources.
 
 export interface Located {
   kind: Kind
+  /** Empty for a data disk. */
   base: string
   id: string
 }
 
+const isDataDisk = ({ kind, facts }: Contract.ResourceIdentity): boolean => kind === 'disk' && facts[Resources.dataDiskFact] === 'true'
+
 /** Throws for an identity of another resource group, in which a not-found would prove nothing, and for a name that no attempt gives. */
-const locate = (arm: Arm, { scope, kind: given, nativeId }: Contract.ResourceIdentity): Located => {
+const locate = (arm: Arm, identity: Contract.ResourceIdentity): Located => {
+  const { scope, kind: given, nativeId } = identity
   if (scope !== arm.scope) throw new Error(`${nativeId} is in ${scope}, but the backend uses ${arm.scope}`)
+  if (isDataDisk(identity)) return { kind: 'disk', base: '', id: Resources.diskIdOf(arm, nativeId) }
   const kind = kinds.find((one) => one === given)
   const name = kind && Resources.parseName(kind, nativeId)
   if (!kind || !name) throw new Error(`${nativeId} is not the name of a Leasehold ${given}`)
   return { kind, base: name.base, id: idOf(arm, kind, name.base) }
 }
 
-const getMember = async (arm: Arm, kind: Kind, base: string): Promise<ArmResource | null> => {
-  const resource = await getExact<ArmResource>(arm, idOf(arm, kind, base), kind === 'vm' ? '?$expand=instanceView' : '')
+const getById = async (arm: Arm, kind: Kind, id: string): Promise<ArmResource | null> => {
+  const resource = await getExact<ArmResource>(arm, id, kind === 'vm' ? '?$expand=instanceView' : '')
   if (resource && !Resources.immutableIdOf(resource)) throw new Error(`${kind} ${resource.name} has no immutable id yet`)
   return resource
 }
+
+const getMember = (arm: Arm, kind: Kind, base: string): Promise<ArmResource | null> => getById(arm, kind, idOf(arm, kind, base))
 
 export type Exact = Located &
   ({ is: 'present'; resource: ArmResource } | { is: 'absent' } | { is: 'replaced'; why: string; isOriginalGone: boolean })
@@ -36,7 +43,7 @@ export type Exact = Located &
 /** Azure addresses resources by a reusable name, so every change is preceded by this comparison. */
 export const readExact = async (arm: Arm, identity: Contract.ResourceIdentity): Promise<Exact> => {
   const located = locate(arm, identity)
-  const resource = await getMember(arm, located.kind, located.base)
+  const resource = await getById(arm, located.kind, located.id)
   if (!resource) return { ...located, is: 'absent' }
   const [id, region] = [Resources.immutableIdOf(resource), Resources.regionOf(resource)]
   if (id === identity.immutableId && region === identity.location) return { ...located, is: 'present', resource }
@@ -51,7 +58,8 @@ export const readExact = async (arm: Arm, identity: Contract.ResourceIdentity): 
 /** The backend's role covers only its own resource group. */
 export const readDisk = async (arm: Arm, id: string): Promise<Contract.FoundResource | null> => {
   const disks = `${Resources.collectionOf(arm, 'disk')}/`
-  const disk = id.startsWith(disks.toLowerCase()) ? await getExact<ArmResource>(arm, disks + id.slice(disks.length)) : null
+  const isInGroup = !id.includes('/') || id.startsWith(disks.toLowerCase())
+  const disk = isInGroup ? await getExact<ArmResource>(arm, Resources.diskIdOf(arm, Resources.nameIn(id))) : null
   return disk && Resources.describe(arm, 'disk', disk)
 }
 
@@ -97,8 +105,11 @@ export const findVms = async (arm: Arm, ref: string, attemptToken: string | unde
   return [...new Map(found.map((one) => [one.resource.immutableId, one])).values()]
 }
 
-/** The members are the resources with the attempt's four names. A resource that only has the same tags, such as a copy, is not one. */
-export const inspectGroup = async (arm: Arm, { ref, attemptToken }: Contract.InspectRequest): Promise<Contract.FoundResource[]> => {
+/**
+ * The members are the resources with the attempt's four names, and its recorded data disks. A resource that only has the same tags, such as
+ * a copy, is not one.
+ */
+export const inspectGroup = async (arm: Arm, { ref, attemptToken, known }: Contract.InspectRequest): Promise<Contract.FoundResource[]> => {
   const base = Resources.baseName(ref, attemptToken)
   // The VM is read first, so that a disk that its create has made is seen by the later read.
   const vm = await getMember(arm, 'vm', base)
@@ -107,7 +118,9 @@ export const inspectGroup = async (arm: Arm, { ref, attemptToken }: Contract.Ins
   // A disk that appeared after the group was bound would be left behind.
   if (vm?.properties.provisioningState === 'Creating' && read.some(({ kind, resource }) => kind === 'disk' && !resource))
     throw new Error(`${base} is being created and has no disk yet`)
-  return read.flatMap(({ kind, resource }) => (resource ? [describe(arm, kind, resource)] : []))
+  const named = read.flatMap(({ kind, resource }) => (resource ? [describe(arm, kind, resource)] : []))
+  const dataDisks = await Promise.all(known.filter(isDataDisk).map((disk) => readExact(arm, disk)))
+  return [...named, ...dataDisks.flatMap((one) => (one.is === 'present' ? [describe(arm, 'disk', one.resource)] : []))]
 }
 
 /** An `Azure-AsyncOperation` URL answers with a status. A `Location` URL answers 202 until the operation has ended. */

@@ -1,4 +1,4 @@
-/** The four members of a lease: their names, and what Azure's description of each means to the engine. */
+/** The four named members of a lease, and the data disks of its image: their names, and what Azure's description of each means to the engine. */
 import { isDirect } from '../../model/direct/labels.ts'
 import type { Topology } from '../../model/removal/topology.ts'
 import { backstopFields } from '../cloud/guest-tags.ts'
@@ -54,6 +54,7 @@ interface Cascading extends Link {
 interface VmDisk {
   name?: string
   managedDisk?: Link
+  createOption?: string
   deleteOption?: string
   diffDiskSettings?: object
 }
@@ -73,6 +74,7 @@ export interface ArmResource {
     vmId?: string
     resourceGuid?: string
     uniqueId?: string
+    creationData?: { createOption?: string }
     storageProfile?: { osDisk?: VmDisk; dataDisks?: VmDisk[] }
     networkProfile?: { networkInterfaces?: Cascading[] }
     instanceView?: { statuses?: { code?: string; level?: string; message?: string }[] }
@@ -95,9 +97,23 @@ export const hasSettled = ({ properties }: ArmResource): boolean =>
 /** The native id of a linked member. Anything else keeps its whole resource id, so that it is never mistaken for a member. */
 export const linkedId = (arm: Pick<Arm, 'group'>, link: string): string => {
   const id = link.toLowerCase().replace(/\/ipconfigurations\/[^/]+$/, '')
-  const name = id.slice(id.lastIndexOf('/') + 1)
+  const name = nameIn(id)
   return kinds.some((kind) => id === `${collectionOf(arm, kind)}/${name}`.toLowerCase() && parseName(kind, name)) ? name : id
 }
+
+/** The fact of a data disk that Azure made from an image. Azure also chose its name, so only its recorded id proves ownership. */
+export const dataDiskFact = 'dataDisk'
+
+const isFromImage = (createOption: string | undefined): boolean => createOption?.toLowerCase() === 'fromimage'
+
+/** The resource ids, in lower case, of the data disks that Azure made with the VM. A disk that is attached later has another option. */
+export const imageDisksOf = (arm: Pick<Arm, 'group'>, vm: ArmResource): string[] =>
+  (vm.properties.storageProfile?.dataDisks ?? [])
+    .flatMap(({ createOption, managedDisk }) => (isFromImage(createOption) && managedDisk?.id ? [managedDisk.id.toLowerCase()] : []))
+    .filter((id) => id.startsWith(`${collectionOf(arm, 'disk')}/`.toLowerCase()))
+
+export const nameIn = (id: string): string => id.slice(id.lastIndexOf('/') + 1)
+export const diskIdOf = (arm: Pick<Arm, 'group'>, name: string): string => `${collectionOf(arm, 'disk')}/${name}`
 
 interface Shape {
   attachedTo?: (string | undefined)[]
@@ -181,10 +197,14 @@ export const describe = (arm: Arm, kind: Kind, resource: ArmResource): ListedRes
   const parsed = immutableId ? parseName(kind, name) : null
   const { provisioningState: providerState = 'Unknown', timeCreated } = resource.properties
   const shape = shapes[kind](resource, (other, link) => link?.id?.toLowerCase() === idOf(arm, other, parsed?.base ?? '').toLowerCase())
-  const linked = (ids: Shape['attachedTo'] = []): string[] => [...new Set(ids.flatMap((id) => (id ? [linkedId(arm, id)] : [])))]
+  const imageDisks = imageDisksOf(arm, resource)
+  const nativeIdOf = (id: string): string => (imageDisks.includes(id.toLowerCase()) ? nameIn(id.toLowerCase()) : linkedId(arm, id))
+  const linked = (ids: Shape['attachedTo'] = []): string[] => [...new Set(ids.flatMap((id) => (id ? [nativeIdOf(id)] : [])))]
+  const isDataDisk = kind === 'disk' && parsed === null && isFromImage(resource.properties.creationData?.createOption)
   const takesAlong = linked(shape.takesAlong)
   const problems = [
     !immutableId && 'Azure reports no immutable id for it',
+    isDataDisk && 'it is a data disk',
     ...shape.problems,
     ...takesAlong.map((id) => `its deleteOption also deletes ${id}`),
   ].filter(Boolean)
@@ -199,7 +219,7 @@ export const describe = (arm: Arm, kind: Kind, resource: ArmResource): ListedRes
       kind,
       nativeId: name,
       immutableId: immutableId ?? `unknown:${name}`,
-      facts: {},
+      facts: isDataDisk ? { [dataDiskFact]: 'true' } : {},
     },
     tags: ownershipOf(tags),
     labels: labelsOf(tags),
@@ -213,6 +233,7 @@ export const describe = (arm: Arm, kind: Kind, resource: ArmResource): ListedRes
     attachedTo: linked(shape.attachedTo),
     takesAlong,
     leavesBehind: linked(shape.leavesBehind),
+    ...(imageDisks.length > 0 && { madeWith: imageDisks.map(nameIn) }),
     ...(going || powerStateOf(resource) === '' ? {} : { power: down === null ? 'running' : 'stopped' }),
     reportOnly: going || problems.length === 0 ? null : problems.join('; '),
     ...(kind === 'vm' && isDirect(tags) ? { guard: down === null ? { kind: 'armed' } : { kind: 'ended', why: down } } : {}),

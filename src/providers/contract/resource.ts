@@ -135,6 +135,8 @@ export interface FoundResource {
   takesAlong?: string[]
   /** Native ids of what is attached to it and survives its deletion. Members of its own group may be left out. */
   leavesBehind?: string[]
+  /** Of a machine: the native ids of disks that the service made with it unasked. A removal names those that it leaves. */
+  madeWith?: string[]
   /** Of a disk or address, if the service stores its delete-with-the-machine flag on it: whether that flag is off. */
   outlivesMachine?: boolean
   /** The service's own protection against deletion, such as `deletion protection`, if it is on. */

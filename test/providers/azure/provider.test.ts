@@ -81,7 +81,7 @@ describe('reads', () => {
 
 it.each([
   ['has the tags of another owner', (disk) => (disk.tags = { leasehold_ref: 'another' })],
-  ['is not the OS disk', (disk) => delete disk.managedBy],
+  ['is not the disk that was created', (disk) => delete disk.managedBy],
 ])('does not tag a disk that %s', async (message, change) => {
   const w = await azureWorld()
   w.fake.disksInheritTags = false

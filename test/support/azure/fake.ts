@@ -42,6 +42,8 @@ export const fakeArm = () => {
     lag: 1,
     pageSize: 1000,
     disksInheritTags: true,
+    /** How many data disks each image has. Azure names them itself. */
+    imageDataDisks: 0,
     /** Returns the error with which the provisioning of this VM fails, if any. */
     allocationError: (_vm) => undefined,
     /** Of every VM ever created, by name. */
@@ -103,7 +105,7 @@ export const fakeArm = () => {
     if (ipConfigurations) for (const address of addressesOf(resource)) delete address.properties.ipConfiguration
     if (!storageProfile) return
     for (const nic of nicsOf(resource)) delete nic?.properties.virtualMachine
-    delete get(storageProfile.osDisk.managedDisk?.id)?.managedBy
+    for (const { managedDisk } of [storageProfile.osDisk, ...(storageProfile.dataDisks ?? [])]) delete get(managedDisk?.id)?.managedBy
   }
   function remove(resource) {
     detach(resource)
@@ -179,7 +181,14 @@ export const fakeArm = () => {
       if (error) return (vm.failure = error)
       vm.power = 'running'
       const disk = { location: vm.location, managedBy: link, ...(fake.disksInheritTags ? { tags: { ...vm.tags } } : {}) }
-      if (!osDisk.diffDiskSettings) store(osDisk.managedDisk.id, disk, 'Succeeded')
+      const fromImage = () => ({ ...structuredClone(disk), properties: { creationData: { createOption: 'FromImage' } } })
+      if (!osDisk.diffDiskSettings) store(osDisk.managedDisk.id, fromImage(), 'Succeeded')
+      for (let lun = 0; lun < fake.imageDataDisks; lun++) {
+        const name = `${vm.name.slice(0, 40)}_Disk${lun + 2}_${randomUUID().replaceAll('-', '')}`
+        const managedDisk = { id: store(`${parent(id, 2)}/disks/${name}`, fromImage(), 'Succeeded').id }
+        storageProfile.dataDisks ??= []
+        storageProfile.dataDisks.push({ lun, name, managedDisk, createOption: 'FromImage', deleteOption: 'Detach' })
+      }
       return undefined
     })
     return { status: 201, headers, body: accepted }
