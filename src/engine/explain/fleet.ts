@@ -18,16 +18,7 @@ import { once } from './shared-reads.ts'
 import { conclusionNode, node, type Explained } from './types.ts'
 import { briefDuration } from '../../lib/duration.ts'
 
-const memberNode = (
-  row: InstanceRow,
-  ttlSeconds: number,
-  blocked: string | undefined,
-  isReplaced: boolean,
-  retained: boolean,
-  now: number,
-) => {
-  const ready =
-    blocked === undefined && !isReplaced && isReady({ state: row.state, deadAt: row.dead_at, checkedAt: row.checked_at }, ttlSeconds, now)
+const memberNode = (row: InstanceRow, ready: boolean, blocked: string | undefined, retained: boolean) => {
   const state = row.wiping_since === null ? row.state : 'being wiped'
   const leaseText = row.lease_id === null ? '' : `, of lease ${row.lease_id}`
   return node('instance', row.changed_at, `box record ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${leaseText}`, [
@@ -94,6 +85,7 @@ export const explainFleet = async (session: Session, context: EngineContext, row
   const { facts, members, blocked, all, causes } = await readFleet(session, context, row, now)
   const surplus = [...causes.values()].filter(({ condition, latest }) => condition === 'fleet-surplus' && latest !== null).length
   const replaced = new Set(replacementQueue(all).map(({ id }) => id))
+  const ready = new Set(all.filter((one) => !one.aside && !replaced.has(one.id) && isReady(one, row.ttl_seconds, now)).map(({ id }) => id))
   const summary = summaryOf(row, decideFleet(facts, all, now).create, surplus, replaced.size)
   const notes = members.flatMap(({ id, name }) => {
     const cause = blocked.has(id) ? undefined : causes.get(id)
@@ -133,9 +125,7 @@ export const explainFleet = async (session: Session, context: EngineContext, row
             Math.max(...earlyFailures.map((one) => one.changedAt)),
             `Boxes that failed early without serving a lease: ${earlyFailures.length} (latest)`,
           ),
-      ...members.map((member) =>
-        memberNode(member, row.ttl_seconds, blocked.get(member.id), replaced.has(member.id), retained.has(member.lease_id), now),
-      ),
+      ...members.map((member) => memberNode(member, ready.has(member.id), blocked.get(member.id), retained.has(member.lease_id))),
     ]),
   }
 }

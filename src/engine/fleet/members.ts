@@ -14,6 +14,7 @@ import { findProject } from '../../store/projects.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { blockedBoxes, readObstaclesOfBoxes } from './blocked.ts'
 import { keptBoxes } from './kept.ts'
+import { readHalfLives } from '../provision/lifespan.ts'
 
 const recentMs = 1_800_000
 
@@ -47,7 +48,9 @@ export const readFleetState = async (session: Session, fleet: FleetRow, now: num
   const blocked = await blockedBoxes(session, living, await readObstaclesOfBoxes(session, now))
   const kept = await keptBoxes(session, living)
   const wanted = madeFrom(machineOf(fleet), configOf(await findBackend(session, fleet.project, fleet.backend)))
-  const members = [...living, ...(await endedMembers(session, fleet, now - recentMs))].map((row) => ({
+  const rows = [...living, ...(await endedMembers(session, fleet, now - recentMs))]
+  const halfLives = await readHalfLives(session, rows)
+  const members = rows.map((row) => ({
     id: row.id,
     state: row.state,
     taken: row.lease_id !== null,
@@ -55,6 +58,7 @@ export const readFleetState = async (session: Session, fleet: FleetRow, now: num
     createdAt: row.created_at,
     changedAt: row.changed_at,
     deadAt: row.dead_at,
+    halfLifeAt: halfLives.get(row.id),
     checkedAt: row.checked_at,
     served: row.served,
     aside: blocked.has(row.id),

@@ -16,6 +16,7 @@ import type { RowLock } from '../pipeline/index.ts'
 import { backstopOf, lifetimeMs, reload, type ProvisionWork } from '../provision/load.ts'
 import { backstopSeconds, rearm } from '../backends/rearm.ts'
 import { callProvider } from '../backends/call.ts'
+import { recordLifespan } from '../provision/lifespan.ts'
 import { reportOwnershipConflict, resolveOwnershipConflict } from './ownership.ts'
 import { checkPoolBox } from './verify.ts'
 import { reschedule } from '../provision/reschedule.ts'
@@ -58,7 +59,18 @@ const tendIdle = async (
   // Leave the box unchanged. It stops being leased once its last successful check is too old.
   if (check.kind === 'unknown') return reschedule(context, lock, work, { dueIn: retryMs })
   await resolveOwnershipConflict(context, work, identity)
-  const moved = await rearm(context, backstopOf(lock, work, provider, identity), retainSeconds)
+  // Unless the write succeeds, the deadline is the one that was read, or the limit that the write met.
+  let endsAt = provider.hasMaximumLifespan ? check.found.backstopAt : undefined
+  const onLimit = (at: number): void => {
+    endsAt = at
+  }
+  const moved = await rearm(context, { ...backstopOf(lock, work, provider, identity), onLimit }, retainSeconds)
+  const isEarlier = endsAt !== undefined && endsAt < (work.instance.dead_at ?? 0)
+  if (moved === 'limited' || (moved === 'failed' && isEarlier))
+    await context.store.write(async (tx) => {
+      if (endsAt !== undefined && (await reload(tx, lock, work)))
+        await recordLifespan(tx, { attempt, provider, found: check.found }, endsAt)
+    })
   return reschedule(context, lock, work, { dueIn: upkeepMs, checked_at: now, ...(moved === 'moved' ? { dead_at: now + idleLifeMs } : {}) })
 }
 
@@ -108,6 +120,7 @@ const arm = async (
   // The backstop's loop learns the new deadline, and postpones it under a hold.
   await context.store.write((tx) => watchNow(tx, [work.instance.attempt_id ?? '']))
   context.signals.wake('backstop')
+  if (moved === 'limited') return reschedule(context, lock, work, { dueIn: null })
   return reschedule(context, lock, work, moved === 'moved' ? { dueIn: null, dead_at: now + seconds * 1000 } : { dueIn: retryMs })
 }
 

@@ -2,6 +2,7 @@
 import { redact } from '../../lib/redact.ts'
 import { classifyBoot, classifyLifespan, type BootRead } from '../../model/provision/boot.ts'
 import { isDirect } from '../../model/direct/labels.ts'
+import { idleLifeMs } from '../../model/fleet/index.ts'
 import { isLaunchedWith } from '../../model/keeping/launch.ts'
 import { nextPlacement } from '../../model/provision/machine.ts'
 import { classifySetup, readSetup, setupFolder } from '../../model/provision/setup.ts'
@@ -14,6 +15,7 @@ import { isRemote, remoteAccess } from '../backends/remote-access.ts'
 import { fallbackTiming } from '../../model/provision/timing.ts'
 import { callProvider, noOutcome, inspectRequestOf } from '../backends/call.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
+import { recordLifespan } from './lifespan.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { awaitsSetup, lifetimeMs, reload, type ProvisionWork } from './load.ts'
@@ -137,5 +139,8 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
       await updateAttempt(tx, attempt.id, { access: JSON.stringify(remoteAccess(context, provider.name, attempt, ready.address)) })
     if (Array.isArray(cascades)) await recordMembers(tx, attempt.id, cascades, { cascade: true })
     await bind(tx, current, ready !== null)
+    const endsAt = ready && provider.hasMaximumLifespan && fresh.lease === null ? ready.backstopAt : undefined
+    if (ready && endsAt !== undefined && endsAt < calledAt + idleLifeMs)
+      await recordLifespan(tx, { attempt: fresh.attempt, provider, found: ready }, endsAt)
   })
 }

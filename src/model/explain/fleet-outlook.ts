@@ -10,19 +10,26 @@ const lateMs = 60_000
 interface Pool {
   fleet: FleetFacts
   members: readonly MemberFacts[]
-  /** Checks keep postponing the backstops, so no box grows too old. */
+  /** Checks keep postponing the backstops, so only a box with a maximum lifespan grows too old. */
   rearms: boolean
   now: number
 }
 
 /** By box id. @param delayMs how late each decision is made */
 const removalsOf = ({ fleet, members, rearms, now }: Pool, delayMs: number): Map<string, Cause> => {
-  const times = members.flatMap(({ changedAt, deadAt }) => [changedAt + surplusRestMs, (deadAt ?? 0) - fleet.ttlSeconds * 1000 + 1])
+  const times = members.flatMap(({ changedAt, deadAt, halfLifeAt = 0 }) => [
+    changedAt + surplusRestMs,
+    Math.max(halfLifeAt, (deadAt ?? 0) - fleet.ttlSeconds * 1000) + 1,
+  ])
   const removals = new Map<string, Cause>()
   for (const at of new Set([now, ...times.filter((time) => time > now).toSorted((a, b) => a - b)])) {
     const left = members
       .filter(({ id }) => !removals.has(id))
-      .map((one) => (at === now ? one : { ...one, checkedAt: at, deadAt: rearms && one.deadAt !== null ? Infinity : one.deadAt }))
+      .map((one) =>
+        at === now
+          ? one
+          : { ...one, checkedAt: at, deadAt: rearms && one.deadAt !== null && one.halfLifeAt === undefined ? Infinity : one.deadAt },
+      )
     for (const { id, cause } of decideFleet(fleet, left, at + delayMs).remove) removals.set(id, { condition: cause, dueAt: at })
   }
   return removals

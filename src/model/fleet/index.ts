@@ -49,6 +49,8 @@ export interface MemberFacts {
   createdAt: number
   changedAt: number
   deadAt: number | null
+  /** Set if the provider's maximum lifespan fixes `deadAt`: when half of that lifespan is over. */
+  halfLifeAt?: number | undefined
   /** When it was last seen alive. */
   checkedAt: number | null
   served: number
@@ -79,12 +81,17 @@ export interface FleetDecision {
 const livesLongEnough = (deadAt: number | null, ttlSeconds: number, now: number): boolean =>
   deadAt !== null && deadAt - now >= ttlSeconds * 1000
 
+/** A box stays in the pool while a full TTL remains, or half its lifespan, in which it can still serve shorter leases. */
+const isYoungEnough = ({ deadAt, halfLifeAt }: Pick<MemberFacts, 'deadAt' | 'halfLifeAt'>, ttlSeconds: number, now: number): boolean =>
+  livesLongEnough(deadAt, ttlSeconds, now) || (halfLifeAt !== undefined && now <= halfLifeAt && halfLifeAt < (deadAt ?? 0))
+
+/** The pool replaced the box for its age. That is no early end, however short the lifespan is, unless no lease could ever fit. */
+const hasAgedOut = (box: MemberFacts, ttlSeconds: number): boolean =>
+  box.halfLifeAt !== undefined && box.halfLifeAt < (box.deadAt ?? 0) && !isYoungEnough(box, ttlSeconds, box.changedAt)
+
 /** A box is leased only if it will outlive the lease and was recently seen alive. */
-export const isReady = (
-  member: { state: InstanceState; deadAt: number | null; checkedAt: number | null },
-  ttlSeconds: number,
-  now: number,
-) => member.state === 'idle' && livesLongEnough(member.deadAt, ttlSeconds, now) && (member.checkedAt ?? 0) > now - checkValidMs
+export const isReady = (member: Pick<MemberFacts, 'state' | 'deadAt' | 'halfLifeAt' | 'checkedAt'>, ttlSeconds: number, now: number) =>
+  member.state === 'idle' && isYoungEnough(member, ttlSeconds, now) && (member.checkedAt ?? 0) > now - checkValidMs
 
 const isEnded = (member: MemberFacts): boolean => member.state === 'terminating' || member.state === 'terminated'
 
@@ -104,6 +111,7 @@ export const earlyEnds = (fleet: FleetFacts, members: readonly MemberFacts[], no
       isEnded(one) &&
       one.served === 0 &&
       one.replace === undefined &&
+      !hasAgedOut(one, fleet.ttlSeconds) &&
       one.createdAt >= Math.max(fleet.changedAt, fleet.retriedAt ?? 0) &&
       one.changedAt - one.createdAt < churnMs &&
       now - one.changedAt < churnMs,
@@ -136,9 +144,7 @@ export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], 
   const usable = idle.filter((one) => !one.aside)
   // The backstop of a just-returned box may not be extended yet. Its first check retries that, and only then can it count as too old.
   const isChecked = (one: MemberFacts): boolean => one.served === 0 || (one.checkedAt ?? 0) > one.changedAt
-  const old = quiet
-    ? []
-    : usable.filter((one) => one.deadAt !== null && isChecked(one) && !livesLongEnough(one.deadAt, fleet.ttlSeconds, now))
+  const old = quiet ? [] : usable.filter((one) => one.deadAt !== null && isChecked(one) && !isYoungEnough(one, fleet.ttlSeconds, now))
   const lasting = usable.filter((one) => !old.includes(one))
   const fresh = lasting.filter((one) => one.replace === undefined)
   const queue = replacementQueue(lasting)

@@ -13,7 +13,6 @@ export const refusal = (status, message, headers = {}) => ({
   body: { statusCode: status, message, error: STATUS_CODES[status] },
 })
 const ok = (body) => ({ status: 200, body })
-const inMinutes = (minutes) => new Date(Date.now() + minutes * 60_000).toISOString()
 const hasFailed = ({ state }) => state === 'error' || state === 'build_failed'
 const isHidden = (sandbox) => hasFailed(sandbox) && sandbox.desiredState === 'destroyed'
 const small = { cpu: 1, memory: 1, disk: 3 }
@@ -45,8 +44,10 @@ export const startDaytona = async () => {
   }
   const change = (sandbox, changes) => (Object.assign(sandbox, changes), publish(sandbox.id), sandbox)
   const drop = ({ id }) => (sandboxes.delete(id), publish(id))
-  const destroyTime = (asked) => {
-    const minutes = Math.min(asked || Infinity, fake.longestMinutes)
+  const inMinutes = (minutes) => new Date(fake.now() + minutes * 60_000).toISOString()
+  /** The maximum lifespan counts from the creation. */
+  const destroyTime = (asked, ageMs = 0) => {
+    const minutes = Math.min(asked || Infinity, fake.longestMinutes - ageMs / 60_000)
     return minutes === Infinity ? undefined : inMinutes(minutes)
   }
   const launch = ({ name, labels = {}, target = 'us', ttlMinutes = 0, snapshot, env = {}, ...size }) => {
@@ -124,7 +125,7 @@ export const startDaytona = async () => {
     const times = { createdAt: inMinutes(0), updatedAt: inMinutes(0), expiresAt: inMinutes(Number(minutes)) }
     return ok({ id: randomUUID(), sandboxId: id, token, ...times, sshCommand: `ssh -p ${fake.gateway.port} ${token}@127.0.0.1` })
   }
-  const setTtl = (sandbox, asked) => ok(change(sandbox, { autoDestroyAt: destroyTime(asked) }))
+  const setTtl = (sandbox, asked) => ok(change(sandbox, { autoDestroyAt: destroyTime(asked, fake.now() - Date.parse(sandbox.createdAt)) }))
 
   const route = ({ method, path, query, body }) => {
     const [, collection, key, action, value] = path.split('/').map(decodeURIComponent)
@@ -179,6 +180,7 @@ export const startDaytona = async () => {
     peakMachines: () => peakMachines,
     ephemeralRegion: null,
     regionWithoutQuota: null,
+    now: () => Date.now(),
     longestMinutes: Infinity,
     deletionsFail: false,
     endpoint,
