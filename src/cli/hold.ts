@@ -165,10 +165,18 @@ const defineAdd = (command: Command, cli: Cli): void => {
           'a hold blocks only deletion: the lease still expires, and commands can still change the box, whereas "cp" reads it untouched',
         )
       const text = `Added hold ${hold.id} on ${hold.targetType} ${hold.targetID}${hold.until === null ? '' : ` until ${hold.until}`}.`
-      showHold(cli, flags, { hold, text, isFirst: at === 0 })
+      const end = session.direct && !flags.json ? await machineEndText(holder.client, hold) : ''
+      showHold(cli, flags, { hold, text: text + end, isFirst: at === 0 })
       reportShortfall(cli, hold, 'hold')
     }
   })
+}
+
+/** A direct cloud machine outlasts its hold by an hour. The hold is recorded by now, so a failed read only omits this. */
+const machineEndText = async (client: Client, hold: HoldView): Promise<string> => {
+  if (hold.targetType !== 'lease' || hold.destroyedAt !== undefined) return ''
+  const lease = await getLease(client, hold.targetID).catch(() => null)
+  return lease?.machineEndsAt ? ` Its machine stays, and is billed, until ${lease.machineEndsAt}.` : ''
 }
 
 const addHold = async (holder: Holder, target: string, flags: Flags): Promise<HoldView> => {

@@ -2,6 +2,7 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { addBackend } from '../support/guest/cloud.ts'
 import { refusal } from '../support/hetzner/fake.ts'
@@ -38,11 +39,37 @@ it('records a hold on an unclaimed machine or its address, exits 1, and names th
   expect(await other(`hold add ${lease.id} --reason wanted`)).toMatchObject({ status: 4, err: expect.stringContaining('claims adopt') })
 })
 
+it("keeps an adopted machine from its creator's cleanup with the retention that the hold's error names", async () => {
+  const { cloud, creator, other, lease, folders } = await twoComputers()
+  const [, advice] = /"leasehold (stop \S+ --retain)"/.exec((await other(`hold add ${lease.cloudID} --reason wanted`)).err)
+  await other(`admin claims adopt ${lease.id} --provider hetzner --yes`)
+  expect(await other(advice)).toMatchObject({ status: 0 })
+  using database = new DatabaseSync(join(folders[0], 'direct/leasehold.db'))
+  database.exec('update clock set offset_ms = offset_ms + 86400000')
+  await creator('cleanup')
+  expect(cloud.fake.left()).toEqual([1, 1, 1])
+})
+
+it('gives the real end of a held machine in "hold add" and "list"', async () => {
+  const { creator, lease, server } = await twoComputers()
+  await creator(`heartbeat ${lease.id} --idle 1m`)
+  const { out } = await creator(`hold add ${lease.id} --reason wanted --for 1m`)
+  const [, holdEnd, machineEnd] = /until (\S+Z)\. Its machine stays, and is billed, until (\S+Z)\./.exec(out)
+  expect(Date.parse(machineEnd) - Date.parse(holdEnd)).toBe(3_600_000)
+  expect(Math.abs(server.labels.expires_at * 1000 - Date.parse(machineEnd))).toBeLessThan(1000)
+  expect((await creator('list')).out).toMatch(/in 1h/)
+  await creator(`hold add ${lease.id} --reason longer`)
+  expect((await creator('list')).out).toMatch(/never/)
+})
+
 it("raises an adopted machine's deadline, exits 1 with the label that holds, and can still stop the machine", async () => {
   const { cloud, other, lease, server } = await twoComputers()
   await other(`admin claims adopt ${lease.id} --provider hetzner --yes`)
   const held = await other(`hold add ${lease.id} --reason wanted`)
-  expect(held).toMatchObject({ status: 1, err: expect.stringMatching(/heartbeat or "stop" can undo .*DoNotDelete=true/) })
+  expect(held).toMatchObject({
+    status: 1,
+    err: expect.stringMatching(/heartbeat or "stop" can undo .*DoNotDelete=true.*stop lh_\w+ --retain" keeps it from every computer/),
+  })
   expect(server.labels.expires_at).toBe(endless)
   for (const line of [`hold remove ${lease.id}`, `stop ${lease.id}`]) expect(await other(line)).toMatchObject({ status: 0 })
   expect(cloud.fake.left()).toEqual([0, 0, 0])

@@ -34,6 +34,11 @@ const deletionText = (cleanupAt: string | null, nowMs: number): string => {
   return Date.parse(cleanupAt) > nowMs ? relative(cleanupAt, nowMs) : 'due'
 }
 
+const endText = (lease: LeaseView, nowMs: number): string => {
+  if (hasEnded(lease)) return relative(lease.endedAt, nowMs)
+  return lease.machineEndsAt === null ? 'never' : relative(lease.machineEndsAt ?? lease.expiresAt, nowMs)
+}
+
 export const leaseColumns = (nowMs: number, isEndless: (lease: LeaseView) => boolean): Column<LeaseView>[] => [
   { title: 'ID', cell: (lease) => lease.id },
   { title: 'SLUG', cell: (lease) => lease.slug },
@@ -48,7 +53,7 @@ export const leaseColumns = (nowMs: number, isEndless: (lease: LeaseView) => boo
     cell: (lease) => (isHistory(lease) ? null : hourlyCell(lease.price)),
   },
   { title: 'CREATED', optional: 1, cell: (lease) => relative(lease.createdAt, nowMs) },
-  { title: 'ENDS', cell: (lease) => (isEndless(lease) ? 'never' : relative(hasEnded(lease) ? lease.endedAt : lease.expiresAt, nowMs)) },
+  { title: 'ENDS', cell: (lease) => (isEndless(lease) ? 'never' : endText(lease, nowMs)) },
 ]
 
 const reuseCell = (reuse: string, folder: () => string | null): string =>

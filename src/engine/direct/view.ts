@@ -1,8 +1,9 @@
 /** A direct lease as it is now. Without a coordinator, nothing updates its rows between commands. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { iso } from '../../lib/iso-time.ts'
-import { automaticAt, leaseEndOf } from '../../model/direct/auto-cleanup.ts'
+import { automaticAt, leaseEndOf, notesOf } from '../../model/direct/auto-cleanup.ts'
 import { isReady } from '../../model/direct/claim-file.ts'
+import { endlessMs, floorOf } from '../../model/direct/floor.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { canWake } from '../../model/direct/wake.ts'
 import { hardEnd, isExpired } from '../../model/lease/clocks.ts'
@@ -56,11 +57,19 @@ const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
   return read.kind === 'claim' && !isReady(read.claim) ? { ...lease, state: 'provisioning' } : lease
 }
 
+const withMachineEnd = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
+  if (lease.state !== 'active' || lease.keep || keepsFiles(lease)) return lease
+  const read = runtime.claims.read(lease.id)
+  const floorAt = read.kind === 'claim' && notesOf(read.claim).floorState === 'written' ? floorOf(notesOf(read.claim)) : 0
+  if (floorAt <= Date.parse(lease.expiresAt)) return lease
+  return { ...lease, machineEndsAt: floorAt === endlessMs ? null : iso(floorAt) }
+}
+
 /** Also checks whether its hold or freeze still applies, because nothing updates a blocked removal until the next cleanup. */
 const asItIsNow = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
   const lease = asClaimed(runtime, recorded)
   const { state, removalID, heldBy, needsPerson } = lease.cleanup
-  if (state === 'none') return withExpiry(runtime, lease)
+  if (state === 'none') return withExpiry(runtime, withMachineEnd(runtime, lease))
   if (state !== 'held' || removalID === null || needsPerson) return lease
   const [work] = await loadRemovals(runtime.context.store, [removalID])
   if (work === undefined) return lease

@@ -8,14 +8,17 @@ export type ForeignBox =
   | { kind: 'brokered'; name: string }
   | { kind: 'unchecked'; name: string; why: string }
 
+const retainAdvice = (leaseID: string): string => `"leasehold stop ${leaseID} --retain" keeps it from every computer's cleanup`
+
 export const foreignHoldText = (box: ForeignBox): string => {
   switch (box.kind) {
     case 'unclaimed':
-      return `lease ${box.leaseID} has no claim in this data folder, so the hold stops neither its guard nor another data folder's cleanup. Add the hold where the lease was created, or ${adoptAdvice(`${box.leaseID} --provider ${box.provider}`)}, and repeat the hold`
+      return `lease ${box.leaseID} has no claim in this data folder, so the hold stops neither its guard nor another data folder's cleanup. Add the hold where the lease was created, or ${adoptAdvice(`${box.leaseID} --provider ${box.provider}`)}, and repeat the hold. After the adoption, ${retainAdvice(box.leaseID)}`
     case 'adopted': {
       const risk = box.hasDeadline ? 'heartbeat or "stop" can undo the raised deadline' : '"stop" or cleanup can still delete its box'
       const label = box.obeysLabel ? ', or give the machine the label DoNotDelete=true at the provider, which every computer obeys' : ''
-      return `another data folder created lease ${box.leaseID}, and its ${risk}. Add the hold there too${label}`
+      const retain = box.hasDeadline ? `. Also, ${retainAdvice(box.leaseID)}` : ''
+      return `another data folder created lease ${box.leaseID}, and its ${risk}. Add the hold there too${label}${retain}`
     }
     case 'brokered':
       return `${box.name} belongs to a coordinator, which does not see a direct hold. Add the hold there, with --url`
