@@ -38,7 +38,7 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--adopt-expired', 'also adopt and delete expired boxes that other machines created; on a fresh machine, add --provider')
     .option('--forget-reset', 'forget the boxes of a Docker Engine that was reset or replaced, without verifying their deletion')
     .addOption(new Option('--due <ids>', 'the background process of automatic cleanup').conflicts('dryRun').hideHelp())
-    .addOption(new Option('--watch <backend,boot>', "one pass of a backend's watcher").conflicts('dryRun').hideHelp())
+    .addOption(new Option('--watch <backend,boot,role>', "one pass of a backend's watcher").conflicts('dryRun').hideHelp())
     .option('-y, --yes', 'also delete the boxes that still wait, without asking')
     .option('--dry-run', 'print the decisions without changing anything')
     .option(
@@ -69,8 +69,8 @@ export const define = (command: Command, cli: Cli): void => {
     if (isNewFolder && flags['watch'] !== undefined) return
     const { direct } = await cli.direct(settings, isUnattended ? 'unattended' : 'cleanup')
     if (typeof flags['watch'] === 'string') {
-      const [backend = '', bootedAt] = flags['watch'].split(',')
-      return direct.watch(backend, Number(bootedAt))
+      const [backend = '', bootedAt, role] = flags['watch'].split(',')
+      return direct.watch({ backend, bootedAt: Number(bootedAt), role: role === 'spare' ? 'spare' : 'main' })
     }
     if (typeof flags['due'] === 'string') {
       const rows = await direct.cleanDue(flags['due'].split(','), autoCleanupMs({ settings }) ?? Infinity)

@@ -95,7 +95,7 @@ it('is saved for the pass that can read the machine, so a failing watcher keeps 
   expect(world.exists()).toBe(false)
 })
 
-it('does not hide that the watcher cannot read the account, because only a failed watcher is replaced by a look', async () => {
+it('does not hide that the watcher cannot read the account, because its spare waits for that', async () => {
   const world = await forgotten()
   await world.passAfter(600)
   world.fault('get', 'error-before')

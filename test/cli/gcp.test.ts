@@ -2,11 +2,15 @@
 import { mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { bootedAt } from '../../src/leasing/direct/watcher.ts'
 import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
 import { guardAccount, startGcp } from '../support/gcp/server.ts'
 import { addBackend } from '../support/guest/cloud.ts'
+import { keepPunctual } from '../support/watcher.ts'
 import { boxAt } from './boxes/box.ts'
+import { runHere } from '../support/run-here.ts'
 import { cliInProcess, skipDirectWaits } from './in-process.ts'
 
 const id = 'lh_0123456789ab'
@@ -123,4 +127,42 @@ it('sweeps, and reports a copy without deleting it', async () => {
   await expect.poll(async () => (await cli('sweep --backend gcp')).out).toMatch(/copy|clone/)
   expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
   expect([[...gcp.instances.keys()], gcp.disks.size]).toEqual([[copy.id], 0])
+})
+
+it.each([
+  ['a watcher', '', {}, 'STOP'],
+  ['a spot instance', ' --spot', {}, 'DELETE'],
+  ['CI', '', { CI: 'true' }, 'DELETE'],
+  ['autoCleanup off', '', { LEASEHOLD_AUTO_CLEANUP: 'off' }, 'DELETE'],
+])('with %s, tells Google what to do with a direct instance at its fixed time', async (_, flags, variables, action) => {
+  await setUp('direct')
+  expect(await runHere(root, root, `warmup --provider gcp --id ${id}${flags}`.split(' '), variables)).toMatchObject({ status: 0 })
+  const [instance] = gcp.instances.values()
+  expect(instance.scheduling.instanceTerminationAction).toBe(action)
+  const [verb, status, fate] =
+    action === 'STOP' ? ['stops', 0, /the cloud stops \S+ at \S+Z\. Its disk stays/] : ['destroys', 1, /will be destroyed at/]
+  expect(await cli(`extend ${id} --by 13h`)).toMatchObject({ status: 1, err: expect.stringContaining(`the cloud ${verb} its machine at`) })
+  expect((await cli(`hold add ${id} --reason short --for 1h`)).err).not.toMatch(fate)
+  expect(await cli(`hold add ${id} --reason long --for 3d`)).toMatchObject({ status, err: expect.stringMatching(fate) })
+  expect((await cli('freeze --reason incident')).err).toMatch(fate)
+  expect((await cli(`stop ${id} --retain`)).err).toMatch(fate)
+})
+
+it('names the loss of local SSDs in a hold', async () => {
+  await setUp('direct', { types: 'c3-standard-4-lssd' })
+  await warmup()
+  expect(await cli(`hold add ${id} --reason wanted`)).toMatchObject({ status: 0, err: expect.stringContaining('local SSDs is lost') })
+})
+
+it('forecasts the stop of a direct instance without a guard, whose watcher then deletes it', async () => {
+  await setUp('direct')
+  await warmup()
+  const { ends } = JSON.parse((await cli(`explain ${id} --json`)).out).forecast
+  expect(ends).toContainEqual(expect.objectContaining({ condition: 'still-running', action: 'stop' }))
+  for (const instance of gcp.instances.values()) instance.status = 'TERMINATED'
+  using database = new DatabaseSync(join(root, 'direct/leasehold.db'))
+  database.exec('update clock set offset_ms = offset_ms + 14 * 3600000')
+  keepPunctual(root)
+  await cli(`cleanup --watch gcp,${bootedAt()}`)
+  expect([gcp.instances.size, gcp.disks.size]).toEqual([0, 0])
 })

@@ -47,7 +47,7 @@ const releaseOnly = [
   'test/compat/{boxes,minimum-version,watcher}.test.ts',
   'test/system/{direct,watcher}-clouds.test.ts',
   'test/system/restore-guide.test.ts',
-  'test/keeping/postgres-faults.test.ts',
+  'test/keeping/{postgres-faults,timers}.test.ts',
   'test/system/services-kill.test.ts',
   'test/providers/docker/{engines,pull}.test.ts',
   'test/swarm/loop/real-{adoption,swarm}.test.ts',
@@ -59,7 +59,7 @@ const releaseOnly = [
 /** Files that run other or more tests in the release tier. */
 const partlyRelease = [
   'test/system/{install,kubernetes,runners-real}.test.ts',
-  'test/system/{coordinator,kill,watcher}.test.ts',
+  'test/system/{coordinator,kill,watcher,watcher-credentials}.test.ts',
   'test/cli/{checkouts,return}-model.test.ts',
   'test/modes/develop.test.ts',
   'test/modes/{deleters,lost-client}.test.ts',

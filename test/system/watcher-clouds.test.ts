@@ -1,9 +1,8 @@
 /** The watcher's credentials and its rest, on each fake cloud. */
-import { existsSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { detachedRecord } from '../../src/store/detached.ts'
-import { until } from '../support/until.ts'
 import { onEachCloud } from './fake-clouds.ts'
 import { hourMs, minuteMs, open, slow } from './watcher-world.ts'
 
@@ -48,7 +47,7 @@ onEachCloud((provider) => {
     await expectDeletionAfter(hourMs, world)
   })
 
-  it('gets the credentials of a look that comes before the first tick after a restart without any', slow, async () => {
+  it('has a spare with the credentials of a look that comes before the first tick after a restart without any', slow, async () => {
     const world = await open(provider)
     const { id } = await world.warmup()
     await world.reboot()
@@ -56,9 +55,9 @@ onEachCloud((provider) => {
     // With this `sleep`, the restarted watcher never ticks.
     writeFileSync(join(world.root, 'sleep'), '#!/bin/sh\nexec tail -f /dev/null\n', { mode: 0o755 })
     await world.cli('list', { env: { ...world.cloud.noCredentials, PATH: `${world.root}:${process.env.PATH}` } })
-    await until(() => existsSync(join(world.folder, 'last-pass')), 'the restarted watcher has tried its credentials')
     await world.cli(`explain ${id}`)
-    expect(await world.runsPass()).toBe('')
+    expect(await world.runsPass()).not.toBe('')
+    expect(await world.runsPass('spare')).toBe('')
     await expectDeletionAfter(10 * minuteMs, world)
   })
 
@@ -73,7 +72,7 @@ onEachCloud((provider) => {
       logIn()
     }
     expect((await world.cli(`explain ${id}`)).err).toContain(`"leasehold stop ${id} --retain"`)
-    expect(await world.runsPass()).toBe('')
+    expect(await world.runsPass(cause === 'a failure' ? 'spare' : 'main')).toBe('')
     await expectDeletionAfter(10 * minuteMs, world)
   })
 

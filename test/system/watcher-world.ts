@@ -25,7 +25,7 @@ export const open = async (provider = 'hetzner', install = (_root) => executable
   const cloud = await startCloud[provider]()
   const box = boxAt(root, null, { ...cloud.env, LEASEHOLD_DATA: root }, install(root))
   const folder = watcherFolder(root, provider)
-  const shells = () => listPids().filter((pid) => commandLine(pid).includes(`leasehold-watcher\0${folder}\0`))
+  const shells = () => listPids().filter((pid) => commandLine(pid).includes(`leasehold-watcher\0${folder}`))
   onTestFinished(async () => {
     watcherOf(root, provider).retire()
     await until(() => shells().length === 0, 'the watcher exits')
@@ -47,23 +47,29 @@ export const open = async (provider = 'hetzner', install = (_root) => executable
     using database = new DatabaseSync(join(root, 'direct/leasehold.db'), { timeout: 10_000 })
     database.exec(`update clock set offset_ms = offset_ms + ${ms}`)
   }
-  const wake = () => {
+  const folderOf = (role) => (role === 'spare' ? join(folder, 'spare') : folder)
+  const wakeOne = (role) => {
     try {
-      writeFileSync(join(folder, 'due'), '0\n')
+      writeFileSync(join(folderOf(role), 'due'), '0\n')
     } catch {
-      // The watcher has retired.
+      // It has retired.
     }
-    return wakeWatcher(root, provider)
+    return wakeWatcher(root, role === 'spare' ? `${provider}/spare` : provider)
+  }
+  const wake = () => {
+    wakeOne('spare')
+    return wakeOne('main')
   }
   const claims = openClaims(root)
-  const lastPass = () => (existsSync(join(folder, 'last-pass')) ? readFileSync(join(folder, 'last-pass'), 'utf8') : null)
   const isPass = (line) => line.includes(`${root}\0--watch\0`) && !line.includes('leasehold-watcher')
-  const runsPass = async () => {
+  const runsPass = async (role = 'main') => {
+    const file = join(folderOf(role), 'last-pass')
     // A pass sets its next time as it exits, which would undo the wake.
     await until(() => !listPids().map(commandLine).some(isPass), 'the previous pass has exited')
-    rmSync(join(folder, 'last-pass'), { force: true })
-    wake()
-    return (await until(() => lastPass() !== null && [lastPass()], 'a pass ends', 60_000))[0]
+    rmSync(file, { force: true })
+    wakeOne(role)
+    await until(() => existsSync(file), 'a pass ends', 60_000)
+    return readFileSync(file, 'utf8')
   }
   /** The computer stays awake, and its watcher is punctual. */
   const stayAwake = (ms) => {
@@ -75,8 +81,9 @@ export const open = async (provider = 'hetzner', install = (_root) => executable
   }
   const ends = () => until(() => wake() === 'gone' && shells().length === 0, 'the watcher has nothing left', 120_000)
   const owner = () => readFileSync(join(folder, 'owner'), 'utf8')
-  const reboot = async () => {
-    for (const pid of shells()) process.kill(pid, 'SIGKILL')
+  /** @param of the start of the folder's path, to kill only some shells */
+  const reboot = async (of = folder) => {
+    for (const pid of shells().filter((one) => commandLine(one).includes(`leasehold-watcher\0${of}`))) process.kill(pid, 'SIGKILL')
     await until(() => wakeWatcher(root, provider) === 'dead', 'the watcher is dead')
   }
   return { root, cloud, box, cli, warmup, pass, stayAwake, owner, claims, folder, shells, runsPass, ends, reboot, otherComputer }

@@ -86,22 +86,49 @@ it('is restarted by any command but a dry run, rests, and gets the token of the 
   expect(cloud.fake.left()).toEqual([0, 0, 0])
 })
 
-it('records a revoked token, until a command that reaches the account replaces it and starts its rest', slow, async () => {
-  const { cloud, cli, warmup, pass, stayAwake, runsPass, ends } = await open()
+it('records a revoked token, until the read that its warning names starts a spare and its rest', slow, async () => {
+  const { cloud, cli, warmup, pass, stayAwake, runsPass, ends, owner } = await open()
   const { id } = await warmup()
-  let isRevoked = true
-  cloud.inject(() => isRevoked && refusal(401, 'unauthorized'))
+  const [rotated, before] = [{ env: cloud.rotate() }, owner()]
   pass(hourMs)
   expect(await runsPass()).toContain(id)
-  expect((await cli('list')).err).toMatch(/may still be billed, because the watcher of backend hetzner failed at \S+ lh_/)
-  isRevoked = false
-  expect(await cli('doctor')).toMatchObject({
-    status: 1,
-    out: expect.stringContaining('unattended cleanup'),
-    err: expect.stringContaining(`"leasehold stop ${id} --retain"`),
-  })
-  expect([await runsPass(), cloud.fake.left()]).toEqual(['', [1, 1, 1]])
+  const { err } = await cli('list', rotated)
+  expect(err).toMatch(/may still be billed, because the watcher of backend hetzner failed at \S+ lh_/)
+  expect(await cli('doctor')).toMatchObject({ status: 1, out: expect.stringContaining('unattended cleanup') })
+  const [, repair] = /present credentials instead, run "leasehold (.*)"/.exec(err)
+  expect((await cli(repair, rotated)).err).toContain(`"leasehold stop ${id} --retain"`)
+  expect((await cli('list', rotated)).err).not.toContain('failed')
+  expect([await runsPass('spare'), cloud.fake.left(), owner()]).toEqual(['', [1, 1, 1], before])
   stayAwake(10 * minuteMs)
+  await ends()
+  expect(cloud.fake.left()).toEqual([0, 0, 0])
+})
+
+it('has a spare that runs no pass while it works, and takes over when it dies', slow, async () => {
+  const { cloud, cli, warmup, stayAwake, ends, root, folder, reboot } = await open()
+  const { id } = await warmup()
+  const { spare } = watcherOf(root, 'hetzner')
+  await cli(`explain ${id}`, { env: { CI: 'true' } })
+  await cli('cleanup --dry-run')
+  await cli(`heartbeat ${id}`)
+  expect(spare.isAlive()).toBe(false)
+  cloud.tokens.set(newToken, cloud.fake)
+  await cli(`explain ${id}`, withToken(newToken))
+  expect(execFileSync('sh', ['-c', `grep -rla "$0" "$1" || :`, newToken, root], { encoding: 'utf8' })).toBe('')
+  stayAwake(hourMs)
+  await cli(`cleanup --watch hetzner,${bootedAt()},spare`)
+  expect([spare.isAlive(), cloud.fake.left()]).toEqual([true, [1, 1, 1]])
+  await reboot(`${folder}\0`)
+  await ends()
+  expect(cloud.fake.left()).toEqual([0, 0, 0])
+})
+
+it('deletes on time although a read-only token has since looked', slow, async () => {
+  const { cloud, cli, warmup, stayAwake, ends } = await open()
+  const { id } = await warmup()
+  cloud.tokens.set(newToken, { answer: (call) => (call.method === 'GET' ? cloud.fake.answer(call) : refusal(401, 'token_readonly')) })
+  await cli(`explain ${id}`, withToken(newToken))
+  stayAwake(hourMs)
   await ends()
   expect(cloud.fake.left()).toEqual([0, 0, 0])
 })

@@ -2,6 +2,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { counted } from '../../lib/counted.ts'
 import { iso } from '../../lib/iso-time.ts'
+import { fixedLimitOf, fixedStopText } from '../../model/direct/lifetime.ts'
 import { stopsText } from '../../model/keeping/backstop.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import type { HoldView, LeaseView } from '../../model/wire/index.ts'
@@ -62,6 +63,15 @@ const limitWarning = (machines: readonly Watched[]): string | null => {
   const each = limited.map((one) => `${one.attempt.native_id} and its disk will be destroyed at ${iso(limitOf(one))}`)
   if (each.length === 0) return null
   return `the cloud's lifetime limit cannot be lifted: ${each.join(', ')}. Copy any data that you need before then`
+}
+
+/** For the direct machines that their cloud stops before `endsAt`, in ms. */
+const fixedStopWarning = (machines: readonly Watched[], endsAt = Infinity): string | null => {
+  const each = machines.flatMap(({ attempt }) => {
+    const limit = fixedLimitOf(identityOf(attempt)?.facts)
+    return limit?.action === 'stops' && Date.parse(limit.at) < endsAt ? [fixedStopText(attempt.native_id ?? attempt.ref, limit)] : []
+  })
+  return each.length === 0 ? null : each.join('; ')
 }
 
 /** What a new hold or freeze cannot prevent. */
@@ -153,7 +163,8 @@ export const postponeForFreeze = async (context: EngineContext, scope: string): 
     const problems = (await raiseFloors(context, machines)).filter(({ kind }) => kind !== 'ended')
     // A provider's limits apply to a freeze, so only a label that was not written fails it.
     const parts = problems.map((one) => ({ ...floorShortfall(one, now), ...(one.kind === 'limited' && { destroyedAt: Infinity }) }))
-    return joinShortfalls([...parts, shortfallOf(limitWarning(machines.filter(isInUse)))])
+    const inUse = machines.filter(isInUse)
+    return joinShortfalls([...parts, shortfallOf(limitWarning(inUse)), shortfallOf(fixedStopWarning(inUse))])
   }
   const isUrgent = (one: Watched): boolean => one.removal !== undefined || isNear(one, now)
   const unmoved = await postponeNow(context, byDeadline(machines.filter(isUrgent)))
@@ -207,7 +218,8 @@ export const postponeForHold = async (context: EngineContext, hold: HoldView, or
   const floors = problems.filter(({ kind }) => kind !== 'ended' || isOnBox).map((one) => floorShortfall(one, now))
   const existing = held.filter(({ lease }) => !problems.some(({ kind, leaseID }) => kind === 'ended' && leaseID === lease?.id))
   const limited = existing.filter((one) => limitOf(one) < endOfHold(hold))
-  return joinShortfalls([...floors, shortfallOf(limitWarning(limited), limited.map(limitOf)), spot])
+  const stops = shortfallOf(fixedStopWarning(existing, endOfHold(hold)))
+  return joinShortfalls([...floors, shortfallOf(limitWarning(limited), limited.map(limitOf)), stops, spot])
 }
 
 const stopWarning = (one: Watched | undefined): string | null => {
@@ -218,5 +230,6 @@ const stopWarning = (one: Watched | undefined): string | null => {
 export const postponeForRetention = async (context: EngineContext, { id, releaseDeletesServer }: LeaseView): Promise<string | null> => {
   if (releaseDeletesServer !== false) return null
   const machines = await machinesAmong(context, (session) => attemptsOfLease(session, id))
-  return context.direct ? limitWarning(machines) : (unmovedWarning(await postponeNow(context, machines)) ?? stopWarning(machines.at(-1)))
+  if (context.direct) return limitWarning(machines) ?? fixedStopWarning(machines)
+  return unmovedWarning(await postponeNow(context, machines)) ?? stopWarning(machines.at(-1))
 }

@@ -75,6 +75,8 @@ export interface CleanupInput {
   confirmed: readonly string[] | 'all' | 'unasked'
   /** How long to wait for each deletion to be verified. */
   waitMs: number | ((provider: string) => number)
+  /** A watcher leaves a deletion that its credentials may not make, so that its spare gets the claim's lock. */
+  ifDenied?: 'retry' | 'leave' | undefined
 }
 
 interface CleanupRun extends CleanupInput {
@@ -203,7 +205,7 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
     }
     await order(runtime, record, claim, verdict, now)
     const waitMs = typeof run.waitMs === 'number' ? run.waitMs : run.waitMs(record.lease.provider)
-    const after = await finish(runtime, file, claim, waitMs)
+    const after = await finish(runtime, file, claim, waitMs, run.ifDenied)
     // Somebody wants what remains, which is no failure.
     const keptBy = after.removals.find((row) => refusalOf(row) === 'protected')?.held_by
     return keptBy ? verdictOf('held', keptBy) : { ...verdict, ...outcomeOf(after) }
@@ -352,11 +354,11 @@ export const cleanDue = async (
   runtime: DirectRuntime,
   leaseIDs: readonly string[],
   graceMs: number,
-  { mode, waitMs }: Pick<CleanupInput, 'mode' | 'waitMs'>,
+  { mode, waitMs, ifDenied }: Pick<CleanupInput, 'mode' | 'waitMs' | 'ifDenied'>,
 ): Promise<CleanupRow[]> => {
   const claims = new Map(runtime.claims.list().claims.map((claim) => [claim.leaseID, claim]))
   const { lease } = await loadRecord(runtime, leaseIDs[0] ?? '')
   const listings = await listDirect(runtime, lease.provider, { wanted: ({ name }) => name === lease.backend })
-  const run: CleanupRun = { mode, waitMs, runtime, claims, listings, graceMs, confirmed: [] }
+  const run: CleanupRun = { mode, waitMs, ifDenied, runtime, claims, listings, graceMs, confirmed: [] }
   return (await eachBounded(leaseIDs, atOnce, (leaseID) => cleanOne(run, leaseID))).flat()
 }

@@ -24,8 +24,14 @@ import { deletionBlock, isGone, loadRecord, requireClaim, type LeaseRecord } fro
 import { viewDirect } from './view.ts'
 
 /** Runs the ordered removals. The claim remains unless the deletion is verified. */
-export const finish = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim | null, waitMs: number): Promise<LeaseRecord> => {
-  const record = await runSteps(runtime, file.leaseID, { waitMs })
+export const finish = async (
+  runtime: DirectRuntime,
+  file: LockedClaim,
+  claim: Claim | null,
+  waitMs: number,
+  ifDenied: 'retry' | 'leave' = 'retry',
+): Promise<LeaseRecord> => {
+  const record = await runSteps(runtime, file.leaseID, { waitMs, ifDenied })
   if (claim !== null && isGone(record)) file.remove(claim)
   return record
 }

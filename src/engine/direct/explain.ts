@@ -4,6 +4,7 @@ import { automaticAt, notesOf } from '../../model/direct/auto-cleanup.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { directLabels, movingLabels } from '../../model/direct/labels.ts'
+import { fixedLimitOf } from '../../model/direct/lifetime.ts'
 import { canWake } from '../../model/direct/wake.ts'
 import { directOutlook } from '../../model/explain/direct-outlook.ts'
 import { endOfBlocks, withNotes, type Outlook } from '../../model/explain/forecast.ts'
@@ -11,6 +12,7 @@ import { step } from '../../model/explain/next-step.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import type { ExplanationView } from '../../model/wire/index.ts'
+import { identityOf } from '../../store/attempts.ts'
 import { providerOf } from '../context.ts'
 import { explainSubject, explanationView } from '../explain/index.ts'
 import { leaseNode } from '../explain/owner-tree.ts'
@@ -71,6 +73,7 @@ const outlookOf = async (
     nowMs: now,
     backstop: provider.backstop,
     hasFixedLifetime: provider.backstop !== 'none' && provider.rearm === undefined,
+    limitOnlyStops: fixedLimitOf(identityOf(record.attempt)?.facts)?.action === 'stops',
     obeysKeepLabel: backstop === undefined && blocks.some(({ kind }) => kind === 'sign'),
     keepsFiles: keepsFiles(lease),
     canStart: (await readStopped(runtime.context, record))?.why === null,

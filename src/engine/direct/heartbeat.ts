@@ -18,6 +18,7 @@ import { cannotExtend, recordExtension } from '../leases/extend.ts'
 import { canCopyFrom } from '../leases/stopped.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from './box.ts'
+import { fixedLimitOf } from '../../model/direct/lifetime.ts'
 import { hasWatcher, timeOf, withClaim, type DirectRuntime } from './runtime.ts'
 import { hasResults } from '../../model/lease/stay.ts'
 import { finish, orderExpiry } from './end.ts'
@@ -62,9 +63,9 @@ const extended = ({ lease, attempt }: LeaseRecord, renewed: MovingFacts, bySecon
   const extension = decideExtend(facts, bySeconds, null, renewed.lastTouchedAt)
   if (extension.kind === 'refused') throw new LeaseholdError(extension.code, `${lease.id} was not extended: ${extension.message}`)
   const to = { ...renewed, ttlSeconds: extension.ttlSeconds, idleSeconds: extension.idleSeconds }
-  const limit = identityOf(attempt)?.facts['destroyedAt']
-  if (limit !== undefined && hardEnd(to) > Date.parse(limit))
-    throw cannotExtend(lease, `the cloud destroys its machine at ${limit}, and that limit cannot be moved`)
+  const limit = fixedLimitOf(identityOf(attempt)?.facts)
+  if (limit !== null && hardEnd(to) > Date.parse(limit.at))
+    throw cannotExtend(lease, `the cloud ${limit.action} its machine at ${limit.at}, and that limit cannot be moved`)
   return to
 }
 

@@ -61,6 +61,8 @@ export interface RunOptions {
   signal?: AbortSignal
   /** Called before each step; true ends the work. */
   until?: (record: LeaseRecord) => boolean
+  /** `leave` does not wait for the retry of a call that lacked a permission. */
+  ifDenied?: 'retry' | 'leave'
   /** Runs only the removals of what failed attempts left behind. */
   onlyLeftovers?: true
   /** Awaited before each pause. */
@@ -72,7 +74,7 @@ const overtimeMs = 600_000
 
 /** @returns the record once nothing more is due in time */
 export const runSteps = async (runtime: DirectRuntime, leaseID: string, options: RunOptions): Promise<LeaseRecord> => {
-  const { waitMs, signal, until, onlyLeftovers, beforePause } = options
+  const { waitMs, signal, until, ifDenied, onlyLeftovers, beforePause } = options
   const end = performance.now() + waitMs
   for (;;) {
     const record = await loadRecord(runtime, leaseID)
@@ -81,6 +83,7 @@ export const runSteps = async (runtime: DirectRuntime, leaseID: string, options:
     const pauseMs = next.at - (await runtime.context.store.now())
     if (pauseMs <= 0) await step(runtime, next, signal)
     else if (performance.now() + pauseMs > end || isBlocked(record)) return record
+    else if (ifDenied === 'leave' && record.removals.some((row) => refusalOf(row) === 'denied')) return record
     else {
       await beforePause?.(record)
       await sleep(pauseMs, undefined, { signal }).catch(() => {})

@@ -35,13 +35,13 @@ import { graceMsOf } from '../../model/direct/table.ts'
 export interface Watchers {
   /** Called before a create's provider call, once its claim is written. Never throws. */
   start(runtime: DirectRuntime): Promise<void>
-  /** This caller's credentials have reached the backend's account. */
+  /** This caller's credentials have reached the backend's account. Unless they also write to it, the watcher's spare gets them. */
   noteReached(backend: string): void
   /** This caller's credentials have written to the attempt's account. The watcher gets them from `handOver`, or at the caller's end. */
   noteWritten(attempt: AttemptRow): void
   /** Does not leave that to the caller's end, which a killed command never reaches. Never throws. */
   handOver(runtime: DirectRuntime): Promise<void>
-  /** It lives, and its last pass did not fail. */
+  /** It or its spare lives, and did not fail its last pass. */
   isWorking(backend: string): boolean
   /** The end of its rest, in ms; null unless it rests. */
   restsUntil(runtime: DirectRuntime, backend: string): Promise<number | null>
@@ -79,7 +79,7 @@ const waitLabel = (claims: ClaimStore, lease: LeaseRow): Record<string, string> 
 }
 
 const asDirect =
-  (guard: string, claims: ClaimStore): CustomiseRequest =>
+  (guard: string, { claims, watchers }: Pick<DirectRuntime, 'claims' | 'watchers'>): CustomiseRequest =>
   (request, { lease }, nowMs) => {
     if (lease === null) throw new Error(`${request.name} has no lease, and every direct box needs one`)
     const { id: leaseId, slug, provider } = lease
@@ -87,7 +87,8 @@ const asDirect =
     const labels = directLabels({ ...leaseFacts(lease), state: 'provisioning', leaseId, slug, provider }, user)
     const requested = requestedCountLabel(request.config, user)
     const ready = readySinceCreation(leaseFacts(lease), nowMs)
-    const direct = { guard, nowMs, ...(ready && { readyLabels: movingLabels(ready) }) }
+    const isWatched = hasWatcher({ claims, watchers }, lease)
+    const direct = { guard, nowMs, isWatched, ...(ready && { readyLabels: movingLabels(ready) }) }
     // No server exists that would accept a lease token.
     return { ...request, labels: { ...labels, ...requested, ...waitLabel(claims, lease) }, secretEnvironment: {}, direct }
   }
@@ -117,7 +118,7 @@ export const openRuntime = async (
     guard,
     watchers,
     actor: { name: user, role: 'admin', project: null, onlyLease: null },
-    provision: provisionPipeline(context, upkeep, asDirect(guard, claims)),
+    provision: provisionPipeline(context, upkeep, asDirect(guard, { claims, watchers })),
     remove: removePipeline({ ...context, direct: true, onDeleteAccepted: (attempt) => watchers.noteWritten(attempt) }),
     refreshAccess: createAccessRefresh(context),
     async close() {
@@ -164,7 +165,10 @@ export const timeOf = async ({ context: { store } }: DirectRuntime): Promise<Dir
 })
 
 /** Whether a working watcher deletes the lease's machine once it has expired. */
-export const hasWatcher = ({ claims, watchers }: DirectRuntime, { id, backend }: { id: string; backend: string }): boolean => {
+export const hasWatcher = (
+  { claims, watchers }: Pick<DirectRuntime, 'claims' | 'watchers'>,
+  { id, backend }: { id: string; backend: string },
+): boolean => {
   const read = claims.read(id)
   return read.kind === 'claim' && notesOf(read.claim).watched === 'true' && watchers.isWorking(backend)
 }

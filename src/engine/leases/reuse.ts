@@ -1,6 +1,7 @@
 /** Finds and renews the lease that has a reuse name. The create's transaction then takes it, or moves the name to a new lease. */
 import { briefDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
+import { fixedLimitOf } from '../../model/direct/lifetime.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
@@ -165,8 +166,8 @@ const optionsOf = (lease: LeaseRow, reuse: Reuse, now: number): CreateOnly => {
 }
 
 const differencesOf = ({ attempt }: Named, has: CreateOnly, reuse: Reuse, drift: readonly Drift[]): string[] => {
-  const limit = reuse.keep ? identityOf(attempt)?.facts['destroyedAt'] : undefined
-  const unkept = limit === undefined ? [] : [`the cloud destroys it at ${limit}, although it is kept`]
+  const limit = reuse.keep ? fixedLimitOf(identityOf(attempt)?.facts) : null
+  const unkept = limit === null ? [] : [`the cloud ${limit.action} it at ${limit.at}, although it is kept`]
   return [...drift.map(({ text }) => text), ...unappliedOptions(has, reuse.asked), ...unkept]
 }
 

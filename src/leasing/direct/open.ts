@@ -119,9 +119,9 @@ export const openDirect = async (caller: Caller, settings: Settings, options: Op
       for (const problem of await moveFloors(runtime, 'skip')) if (problem.kind === 'unwritten') caller.warn(unwrittenText(problem))
     if (purpose === 'work' || purpose === 'dry-run')
       for (const { message, remedy } of await watchers.failures(runtime)) caller.warn(`${message}; ${remedy}`)
-    if (purpose === 'work') await watchers.tend(runtime, 'start')
+    if (purpose === 'work') await watchers.tend(runtime, 'missing')
   }
-  if (purpose !== 'dry-run') caller.atEnd.push(() => watchers.tend(runtime, purpose === 'unattended' ? 'leave' : 'start'))
+  if (purpose !== 'dry-run') caller.atEnd.push(() => watchers.tend(runtime, purpose === 'unattended' ? 'nothing' : 'spares'))
   /** The leases that this caller has created or run a command in. */
   const used = new Set<string>()
   caller.atEnd.push(async () => {
@@ -184,7 +184,7 @@ export const openDirect = async (caller: Caller, settings: Settings, options: Op
       machines: () => answer(directMachines(runtime)),
       markReported: (leaseID) => answer(markReported(runtime, leaseID)),
       cleanDue: (leaseIDs, graceMs) => answer(cleanDue(runtime, leaseIDs, graceMs, { mode: 'delete', waitMs: proofMs })),
-      watch: (backend, bootedAt) => answer(watchers.pass(runtime, backend, bootedAt)),
+      watch: (watcher) => answer(watchers.pass(runtime, watcher)),
       whyUnwatched: () => watchers.whyNone(),
       expiredBoxes: (graceMs, cleaned) => answer(expiredBoxes(runtime, graceMs, cleaned)),
       wake: (leaseID, wanted, named) => answer(wakeExisting(runtime, leaseID, wanted, named)),

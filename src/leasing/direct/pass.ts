@@ -11,7 +11,7 @@ import { afterPass, endOfRest, goingBy, isLate, isRunning, type Rest, startRest 
 import { surelyReached } from '../../model/direct/time.ts'
 import { errorOfPass, type Pause, pauseAfter, type PendingMachine, soonPassMs } from '../../model/direct/watcher.ts'
 import { proofMs } from '../release.ts'
-import { bootedAt, type Watcher } from './watcher.ts'
+import { bootedAt, isEitherAlive, type Watcher } from './watcher.ts'
 
 /** No reuse name has a space. */
 const lockName = 'the watchers'
@@ -51,10 +51,10 @@ export const runPass = async (runtime: DirectRuntime, watcher: Watcher, backend:
   const updateRest = (change: (rest: Rest) => Rest): Promise<Rest> =>
     withWatchers(runtime, async () => {
       const rest = change(watcher.readRest(now))
-      if (watcher.isAlive()) watcher.writeRest(rest)
+      if (isEitherAlive(watcher)) watcher.writeRest(rest)
       return rest
     })
-  // The one rest is saved for passes that could delete. Failing during it lets a command with credentials replace the watcher.
+  // The one rest is saved for passes that could delete. Failing during it lets the spare take over.
   const before = watcher.readRest(now)
   const going = goingBy(own, isRunning(before) ? endOfRest(before, now) : now)
   const problem = isRunning(before) || isLate(before, own, now) ? await whyUnreachable(runtime, going) : null
@@ -68,7 +68,7 @@ export const runPass = async (runtime: DirectRuntime, watcher: Watcher, backend:
   // Time counts only if the uptime confirms it.
   const jumpMs = Math.max(0, bootedAt() - watcherBootedAt - uptimeErrorMs)
   const leaseIDs = own.filter(({ passAt }) => passAt <= surelyReached(time) - jumpMs).map(({ leaseID }) => leaseID)
-  const rows = leaseIDs.length === 0 ? [] : await cleanDue(runtime, leaseIDs, 0, { mode: 'delete', waitMs: proofMs })
+  const rows = leaseIDs.length === 0 ? [] : await cleanDue(runtime, leaseIDs, 0, { mode: 'delete', waitMs: proofMs, ifDenied: 'leave' })
   const isUnreachable = rows.length > 0 ? rows.every(({ reason }) => isOutOfReach(reason)) : unwritten !== undefined
   // A command may have started a rest meanwhile.
   if (!isUnreachable) await updateRest((stored) => (isRunning(stored) ? stored : afterPass(stored, now)))

@@ -8,6 +8,7 @@ import type { Wanted } from '../../engine/leases/named-boxes.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import type { DataEnd } from '../../model/lease/earlier-data.ts'
 import type { Wake } from '../../model/lease/stopped.ts'
+import type { WatcherRole } from '../../model/direct/watcher.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
 import type { CleanupReport, CleanupRow } from '../../model/direct/cleanup.ts'
@@ -36,8 +37,8 @@ export interface Direct {
   markReported(leaseID: string): Promise<void>
   /** The work of `cleanBeside`, in its own process. */
   cleanDue(leaseIDs: readonly string[], graceMs: number): Promise<CleanupRow[]>
-  /** One pass of a backend's watcher. @param bootedAt by the watcher's clock when it started, in ms */
-  watch(backend: string, bootedAt: number): Promise<void>
+  /** One pass of a backend's watcher. */
+  watch(watcher: PassCaller): Promise<void>
   /** Why this caller starts no watcher; null if it does. */
   whyUnwatched(): string | null
   /** @param cleaned a backend that `cleanBeside` was called for */
@@ -51,6 +52,14 @@ export interface Direct {
   doctor(provider: string | undefined): Promise<DoctorCheck[]>
   evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>
   adopt(shown: AdoptionEvidence): Promise<Claim>
+}
+
+/** The process that has started a pass. */
+export interface PassCaller {
+  backend: string
+  role: WatcherRole
+  /** `bootedAt` when it started, in ms. */
+  bootedAt: number
 }
 
 export interface DirectSession {

@@ -1,8 +1,9 @@
 # shellcheck shell=sh
-# Sleeps until a machine of one backend is due, and then runs a pass. Its arguments: its folder, its token, Leasehold's launcher, and the
-# pass's arguments. Standard input and output are the two ends of its named pipe, and each line there wakes it.
-folder=$1 token=$2 launcher=$3
-shift 3
+# Sleeps until a machine of one backend is due, and then runs a pass. Its arguments: its folder, its token, the main watcher's folder,
+# Leasehold's launcher, and the pass's arguments.
+# Standard input and output are the two ends of its named pipe, and each line there wakes it.
+folder=$1 token=$2 main=$3 launcher=$4
+shift 4
 trap 'kill 0' EXIT
 while sleep 30 && echo; do :; done &
 exec > /dev/null
@@ -11,6 +12,8 @@ while read -r _ && read -r owner < "$folder/owner" && [ "$owner" = "$token" ]; d
   read -r due < "$folder/due" || continue
   now=$(date +%s)
   if [ "$now" -lt "$due" ] || [ "$now" -lt "$retry_at" ]; then continue; fi
+  # A spare need not ask while the main watcher has neither failed nor missed its own time.
+  if [ ! -s "$main/last-pass" ] && [ -f "$main/due" ] && read -r due < "$main/due" && [ "$now" -lt "$due" ]; then continue; fi
   if [ ! -f "$launcher" ] && ! launcher=$(command -v leasehold); then
     echo 'Leasehold is no longer installed' > "$folder/last-pass"
     exit

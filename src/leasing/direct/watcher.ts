@@ -1,4 +1,4 @@
-/** The process of one backend's watcher, and the files in its folder. Its credentials are only in its environment. */
+/** The processes of one backend's watcher and its spare, and the files in their folders. Credentials are only in their environments. */
 import { execFileSync } from 'node:child_process'
 import {
   closeSync,
@@ -18,23 +18,27 @@ import { hex } from '../../lib/ids.ts'
 import { makeFolder } from '../../lib/make-folder.ts'
 import { shellScript } from '../../lib/shell-script.ts'
 import type { Rest } from '../../model/direct/rest.ts'
+import type { WatcherRole } from '../../model/direct/watcher.ts'
 import { type Launch, startUnattended } from './unattended.ts'
 
 const script = shellScript('./watcher.sh', import.meta.url)
 
-export interface Watcher {
+export interface WatcherProcess {
   passFile: string
   isAlive(): boolean
   /** Replaces a living one, which then exits, and forgets its last pass. */
   start(launch: Launch): void
+  wakeAt(ms: number): void
+  /** Makes it exit, and deletes its folder. */
+  retire(): void
+}
+
+/** The main process, and what it shares with its spare. */
+export interface Watcher extends WatcherProcess {
+  spare: WatcherProcess
   /** Version 0.10 stored only the end of a rest. */
   readRest(nowMs: number): Rest
   writeRest(rest: Rest): void
-  wakeAt(ms: number): void
-  /** Runs a pass that is due without waiting for the shell's next tick. */
-  wakeNow(): void
-  /** Makes it exit, and deletes its folder. */
-  retire(): void
 }
 
 const watchersIn = (data: string): string => join(data, 'direct', 'watchers')
@@ -44,20 +48,24 @@ export const watchedBackends = (data: string): string[] => (existsSync(watchersI
 /** A jump of the clock moves this time, and a sleep does not. */
 export const bootedAt = (): number => Math.round(Date.now() - uptime() * 1000)
 
-export const watcherOf = (data: string, backend: string): Watcher => {
-  const folder = join(watchersIn(data), backend)
+const readIn = (folder: string, name: string): string =>
+  existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'utf8').trim() : ''
+
+const writeIn = (folder: string, name: string, value: string | number): void => {
+  makeFolder(folder, 0o700)
+  writeFileSync(join(folder, 'new'), `${value}\n`)
+  renameSync(join(folder, 'new'), join(folder, name))
+}
+
+const processOf = (data: string, backend: string, role: WatcherRole): WatcherProcess => {
+  const mainFolder = join(watchersIn(data), backend)
+  const folder = role === 'main' ? mainFolder : join(mainFolder, 'spare')
   const passFile = join(folder, 'last-pass')
-  const read = (name: string): string => (existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'utf8').trim() : '')
-  const write = (name: string, value: string | number): void => {
-    makeFolder(folder, 0o700)
-    writeFileSync(join(folder, 'new'), `${value}\n`)
-    renameSync(join(folder, 'new'), join(folder, name))
-  }
   const pipeOf = (token: string): string => join(folder, `pipe-${token}`)
   /** The kernel refuses this open unless a process reads the pipe, so neither a reboot nor a reused process id can mislead it. */
   const openLivePipe = (): number | null => {
     try {
-      return openSync(pipeOf(read('owner')), constants.O_WRONLY | constants.O_NONBLOCK)
+      return openSync(pipeOf(readIn(folder, 'owner')), constants.O_WRONLY | constants.O_NONBLOCK)
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException
       if (code === 'ENXIO' || code === 'ENOENT') return null
@@ -75,7 +83,7 @@ export const watcherOf = (data: string, backend: string): Watcher => {
   }
   /** @param disown makes the file `owner` stop naming the present watcher */
   const dismiss = (disown: () => void): void => {
-    const path = pipeOf(read('owner'))
+    const path = pipeOf(readIn(folder, 'owner'))
     const pipe = openLivePipe()
     disown()
     rmSync(path, { force: true })
@@ -93,24 +101,40 @@ export const watcherOf = (data: string, backend: string): Watcher => {
       makeFolder(folder, 0o700)
       execFileSync('mkfifo', [pipeOf(token)], { stdio: 'pipe' })
       const ends = [openSync(pipeOf(token), constants.O_RDWR), openSync(pipeOf(token), constants.O_WRONLY)]
-      dismiss(() => write('owner', token))
+      dismiss(() => writeIn(folder, 'owner', token))
       rmSync(passFile, { force: true })
-      const pass = [launcher, ...words, '--watch', `${backend},${bootedAt()}`]
-      const child = startUnattended(['-c', script, 'leasehold-watcher', folder, token, ...pass], environment, [...ends, 'ignore'])
+      const pass = [launcher, ...words, '--watch', `${backend},${bootedAt()},${role}`]
+      const shell = ['-c', script, 'leasehold-watcher', folder, token, mainFolder]
+      const child = startUnattended([...shell, ...pass], environment, [...ends, 'ignore'])
       // Then it is not alive, which every caller checks.
       child.on('error', () => {})
       for (const end of ends) closeSync(end)
     },
-    readRest(nowMs) {
-      const until = Number(read('rests-until'))
-      return { until, passedAt: Number(read('passed-at') || Math.min(until, nowMs)) }
-    },
-    writeRest({ until, passedAt }) {
-      write('rests-until', until)
-      write('passed-at', passedAt)
-    },
-    wakeAt: (ms) => write('due', Math.ceil(ms / 1000)),
-    wakeNow: () => wakeAndClose(openLivePipe()),
+    wakeAt: (ms) => writeIn(folder, 'due', Math.ceil(ms / 1000)),
     retire: () => dismiss(() => rmSync(folder, { recursive: true, force: true, maxRetries: 3 })),
   }
 }
+
+export const watcherOf = (data: string, backend: string): Watcher => {
+  const folder = join(watchersIn(data), backend)
+  const main = processOf(data, backend, 'main')
+  const spare = processOf(data, backend, 'spare')
+  return {
+    ...main,
+    spare,
+    readRest(nowMs) {
+      const until = Number(readIn(folder, 'rests-until'))
+      return { until, passedAt: Number(readIn(folder, 'passed-at') || Math.min(until, nowMs)) }
+    },
+    writeRest({ until, passedAt }) {
+      writeIn(folder, 'rests-until', until)
+      writeIn(folder, 'passed-at', passedAt)
+    },
+    retire() {
+      spare.retire()
+      main.retire()
+    },
+  }
+}
+
+export const isEitherAlive = (watcher: Watcher): boolean => watcher.isAlive() || watcher.spare.isAlive()

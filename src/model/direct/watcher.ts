@@ -26,6 +26,15 @@ export interface Pass {
   error: string | null
 }
 
+export type WatcherRole = 'main' | 'spare'
+
+/** The newest failed pass of a watcher and its spare; null if one of them lives and has not failed. */
+export const failedPass = (processes: readonly { isAlive: boolean; pass: Pass | null }[]): Pass | null => {
+  if (processes.some(({ isAlive, pass }) => isAlive && !pass?.error)) return null
+  const failed = processes.flatMap(({ pass }) => (pass?.error ? [pass] : []))
+  return failed.toSorted((a, b) => b.at - a.at)[0] ?? null
+}
+
 /** A killed client cannot tell the watcher that a time has moved. Such a pass calls no provider. */
 export const idlePassMs = 900_000
 export const soonPassMs = 60_000
@@ -73,7 +82,7 @@ export const restText = (going: readonly [PendingMachine, ...PendingMachine[]], 
 }
 
 export interface Unattended {
-  /** The last pass of each backend's watcher. */
+  /** The `failedPass` of each backend's watcher. */
   watcherPass: (backend: string) => Pass | null
   /** `missing`: no timer was written, and no scheduled cleanup has run. */
   timerPass: Pass | 'never' | 'missing'
@@ -96,8 +105,9 @@ export const passFailures = (
   hasWatcher: (machine: PendingMachine) => boolean,
   nowMs: number,
 ): DoctorCheck[] => {
+  const passOf = (machine: PendingMachine): Pass | null => (machine.isWatched ? watcherPass(machine.backend) : null)
   const causeOf = (machine: PendingMachine): string | null => {
-    const pass = machine.isWatched ? watcherPass(machine.backend) : null
+    const pass = passOf(machine)
     if (pass?.error) return `the watcher of backend ${machine.backend} failed at ${iso(pass.at)}: ${pass.error}`
     return hasWatcher(machine) ? null : timerFailure(timerPass, machine.deleteAt, nowMs)
   }
@@ -105,7 +115,9 @@ export const passFailures = (
   return [...Map.groupBy(remaining, causeOf)].flatMap(([cause, own]): DoctorCheck[] => {
     if (cause === null) return []
     const message = `${named(own)} expired, and may still be billed, because ${cause}`
-    return [{ name: 'unattended cleanup', level: 'error', message, remedy: `fix the cause, and run "${stopCommand(own)}"` }]
+    const watched = own.find((machine) => passOf(machine)?.error)
+    const repair = watched ? `. To give the watcher your present credentials instead, run "leasehold explain ${watched.leaseID}"` : ''
+    return [{ name: 'unattended cleanup', level: 'error', message, remedy: `fix the cause, and run "${stopCommand(own)}"${repair}` }]
   })
 }
 

@@ -16,6 +16,8 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   backstop: 'none' | 'stops' | 'destroys'
   /** The cloud itself limits the machine's lifetime, and nothing can move that limit. */
   hasFixedLifetime: boolean
+  /** That limit leaves its disk. */
+  limitOnlyStops?: boolean
   /** The machine has a keep label that its guard obeys. */
   obeysKeepLabel: boolean
   /** `leasehold cp` reads the box after it has stopped. */
@@ -44,7 +46,8 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   graceMs: number | null
 }
 
-const guardCauses = ({ sight, backstop, hasFixedLifetime, obeysKeepLabel, ttlEndsAt, removal }: DirectFacts): Cause[] => {
+const guardCauses = (facts: DirectFacts): Cause[] => {
+  const { sight, backstop, hasFixedLifetime, limitOnlyStops = false, obeysKeepLabel, ttlEndsAt, removal } = facts
   if (sight.kind !== 'present' || sight.labels === null || sight.guard?.kind === 'ended' || obeysKeepLabel) return []
   const { labels, guard } = sight
   const [deadline, lifetime, onlyStops] = [directDeadlineMs(labels), directLifetimeSeconds(labels), backstop === 'stops']
@@ -54,7 +57,7 @@ const guardCauses = ({ sight, backstop, hasFixedLifetime, obeysKeepLabel, ttlEnd
     const renewableUntil = removal === 'none' && deadline + 1000 <= ttlEndsAt ? ttlEndsAt : undefined
     return [{ condition: 'box-expired', dueAt: deadline, latest: deadline + firesWithinMs, onlyStops, renewableUntil }]
   }
-  return limit === Infinity ? [] : [{ condition: 'still-running', dueAt: limit, onlyStops }]
+  return limit === Infinity ? [] : [{ condition: 'still-running', dueAt: limit, onlyStops: onlyStops || limitOnlyStops }]
 }
 
 /** An attached client sends a heartbeat at the TTL, which ends the box long before the guard's grace period does. */

@@ -51,6 +51,8 @@ export interface DirectRequest {
   guard: string
   /** The time on the clock that the labels were made with. The guard counts from it. */
   nowMs: number
+  /** A watcher deletes the box after its expiry, so a time limit that cannot be moved should only stop it. */
+  isWatched?: boolean
   /** What `relabel` will write if the create is quick. A provider may start the guard with these, and then skip that write. */
   readyLabels?: MovingLabels
 }

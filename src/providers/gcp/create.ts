@@ -2,6 +2,7 @@
 import { errorText } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { directLifetimeSeconds } from '../../model/direct/lifetime.ts'
+import { scratchLabelOf } from '../../model/keeping/scratch.ts'
 import type { MachineSpec, Placement } from '../../model/provision/machine.ts'
 import { tooManyLabels, withBackendTags } from '../cloud/backend-tags.ts'
 import { CloudError, hasCode, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
@@ -12,7 +13,7 @@ import { cloudInit } from '../cloud/user-data.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import { failureOf, finished, type Gcp, type Operation } from './client.ts'
 import { imageFormat, regionsOf, tagRules, typeFormat, zonesIn, type GcpConfig } from './config.ts'
-import { guestOf } from './guest.ts'
+import { guestOf, sparesAttribute } from './guest.ts'
 import { ensureRule, interfaceOf, managesRule, ruleName } from './network.ts'
 import { get, placeOf } from './read.ts'
 import { describe, nameOf } from './resources.ts'
@@ -54,12 +55,16 @@ const cannotMigrate = /^[agh]\d|-metal$/
 const hasLocalSsd = /lssd|^a2-ultragpu|^a[3-9]|^z\d/
 
 /**
- * `maxRunDuration` is at least 30 s and cannot be changed while the instance runs. With a coordinator it only stops the instance, so that
- * kept data survives it. A spot instance has one action for this and for preemption, which must delete it.
+ * `maxRunDuration` is at least 30 s and cannot be changed while the instance runs. If a coordinator or watcher deletes the instance, it only stops
+ * it, so that kept data survives. A spot instance has one action for this and for preemption, which must delete it.
  */
-const schedulingOf = ({ direct, labels, maximumLifetimeSeconds }: CreateRequest, type: string, isSpot: boolean): object => {
+const schedulingOf = (
+  { direct, labels, maximumLifetimeSeconds }: CreateRequest,
+  type: string,
+  isSpot: boolean,
+): Record<string, unknown> => {
   const seconds = direct ? directLifetimeSeconds(labels) : Math.max(30, Math.ceil(maximumLifetimeSeconds))
-  const stops = !isSpot && !direct
+  const stops = !isSpot && seconds !== null && (!direct || direct.isWatched === true)
   return {
     ...(isSpot ? { provisioningModel: 'SPOT', automaticRestart: false } : {}),
     ...(isSpot || cannotMigrate.test(type) ? { onHostMaintenance: 'TERMINATE' } : {}),
@@ -75,11 +80,15 @@ const instanceOf = (gcp: Gcp, request: CreateRequest, { type = '', zone = '', ma
   if (!typeFormat[0].test(type)) throw new CloudError('refused', 'UnknownType', `"${type}" is not valid. Use ${typeFormat[1]}`)
   const name = nameOf('instance', attemptToken, zone)
   const labels = asLabels(withBackendTags(config, attemptTags(request)))
+  const scheduling = schedulingOf(request, type, market === 'spot')
+  // Under DELETE a foreign disk would be lost all the same. The guard cannot read a disk's labels, so it cannot tell a scratch disk.
+  const sparesDisks = direct && scheduling['instanceTerminationAction'] === 'STOP' && scratchLabelOf(request.config) === undefined
   const metadata = {
     'user-data': cloudInit(request, guestOf(gcp, zone, name, direct !== undefined)),
     'block-project-ssh-keys': 'TRUE',
     ...(config.osLogin === 'inherit' ? {} : { 'enable-oslogin': 'FALSE' }),
     ...(direct ? { 'enable-guest-attributes': 'TRUE' } : {}),
+    ...(sparesDisks ? { [sparesAttribute]: 'TRUE' } : {}),
   }
   const initializeParams = {
     diskName: nameOf('disk', attemptToken, zone),
@@ -99,7 +108,7 @@ const instanceOf = (gcp: Gcp, request: CreateRequest, { type = '', zone = '', ma
     networkInterfaces: [interfaceOf(gcp, request.location)],
     tags: { items: managesRule(config) ? [ruleName(config)] : config.networkTags },
     metadata: { items: Object.entries(metadata).map(([key, value]) => ({ key, value })) },
-    scheduling: schedulingOf(request, type, market === 'spot'),
+    scheduling,
     ...(config.shieldedVm ? { shieldedInstanceConfig: { enableSecureBoot: true, enableVtpm: true, enableIntegrityMonitoring: true } } : {}),
     serviceAccounts: email === null ? [] : [{ email, scopes: ['https://www.googleapis.com/auth/compute'] }],
   }

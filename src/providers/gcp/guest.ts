@@ -16,6 +16,15 @@ const statusAttribute = 'leasehold/guard'
 const keepHostKeys = '\n[InstanceSetup]\nset_host_keys = false\n'
 const append = { '/etc/default/instance_configs.cfg': keepHostKeys, '/etc/default/instance_configs.cfg.template': keepHostKeys }
 
+/** The metadata key that makes the guard spare an instance whose deletion would also delete a foreign disk. */
+export const sparesAttribute = 'leasehold-spares-disks'
+
+/** Prints `keep=true` for such an instance. */
+const spareForeignDisks = (name: string): string => `
+spares = any(item["key"] == "${sparesAttribute}" for item in instance.get("metadata", {}).get("items", []))
+deleted = [disk["source"] for disk in instance.get("disks", []) if disk.get("autoDelete") and "source" in disk]
+if spares and any(not source.endswith("/${name}-boot") for source in deleted): print("keep=true")`
+
 /** The scripts parse JSON with Python, which every image with cloud-init has. */
 export const guestOf = ({ config, root }: Gcp, zone: string, name: string, isDirect: boolean): Guest => {
   const metadata = `fetch() { curl -q -fsS --noproxy '*' --max-time 15 "$@"; }
@@ -39,7 +48,7 @@ api() { printf 'Authorization: Bearer %s\\n' "$token" | fetch -H @- "$@" "${conf
     readTags: `${api}api | python3 -I -c 'import json, sys
 instance = json.load(sys.stdin)
 if instance["name"] != "${name}": sys.exit("this machine is a copy of ${name}")
-for label in instance.get("labels", {}).items(): print("%s=%s" % label)'
+for label in instance.get("labels", {}).items(): print("%s=%s" % label)${spareForeignDisks(name)}'
 `,
     selfDelete: `${api}api -X DELETE -o /dev/null\n`,
     report: `${metadata}metadata guest-attributes/${statusAttribute} -X PUT --data-raw "$1" -o /dev/null\n`,

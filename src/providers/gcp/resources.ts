@@ -8,6 +8,7 @@ import { workFolder } from '../cloud/user-data.ts'
 import type { ListedResource, ResourceIdentity } from '../contract.ts'
 import type { Gcp } from './client.ts'
 import { regionOf } from './config.ts'
+import { sparesAttribute } from './guest.ts'
 
 export const kinds = ['instance', 'disk'] as const
 export type Kind = (typeof kinds)[number]
@@ -32,7 +33,12 @@ export interface Described {
   disks?: { source?: string; autoDelete?: boolean }[]
   networkInterfaces?: { networkIP?: string; accessConfigs?: { natIP?: string }[] }[]
   serviceAccounts?: { scopes?: string[] }[]
-  scheduling?: { maxRunDuration?: { seconds?: string }; instanceTerminationAction?: string; provisioningModel?: string }
+  scheduling?: {
+    maxRunDuration?: { seconds?: string }
+    instanceTerminationAction?: string
+    provisioningModel?: string
+    onInstanceStopAction?: { discardLocalSsd?: boolean }
+  }
   deletionProtection?: boolean
   tags?: { items?: string[]; fingerprint?: string }
   metadata?: { items?: { key: string; value: string }[]; fingerprint?: string }
@@ -71,8 +77,16 @@ export const isUp = ({ status }: Described): boolean => status === 'RUNNING' || 
 export const stateText = ({ name, status }: Described): string =>
   `instance ${name} is ${status === 'TERMINATED' ? 'stopped' : status.toLowerCase()}`
 
+/** The foreign disk for which the guard spares the instance. */
+const sparedDiskOf = ({ name, disks = [], metadata }: Described): string | undefined => {
+  if (!metadata?.items?.some(({ key }) => key === sparesAttribute)) return undefined
+  return disks.flatMap(({ source, autoDelete }) => (source && autoDelete ? [lastPart(source)] : [])).find((one) => one !== `${name}-boot`)
+}
+
 const guardOf = (instance: Described): GuardState => {
   if (!isUp(instance)) return { kind: 'ended', why: stateText(instance) }
+  const disk = sparedDiskOf(instance)
+  if (disk !== undefined) return { kind: 'unarmed', why: `deleting the instance would also delete ${disk}, which Leasehold did not create` }
   const [account] = instance.serviceAccounts ?? []
   if (!account) return { kind: 'unarmed', why: "the instance has no service account; set the backend's guardServiceAccount" }
   return account.scopes?.some((scope) => /\/auth\/(?:compute|cloud-platform)$/.test(scope))
@@ -106,11 +120,13 @@ export const describe = (gcp: Gcp, kind: Kind, item: Described): ListedResource 
   const runMs = 1000 * Number(scheduling?.maxRunDuration?.seconds ?? 0)
   const stops = scheduling?.instanceTerminationAction === 'STOP'
   // Google clears the deadline of an instance that is stopped or suspended.
-  const destroys = !stops && runMs > 0 && isUp(item)
+  const endsAt = runMs > 0 && isUp(item) && startedAt ? new Date(startedAt + runMs).toISOString() : null
   const facts = {
     zone,
     ...(stops ? { backstop: 'stops' } : {}),
-    ...(destroys && startedAt ? { destroyedAt: new Date(startedAt + runMs).toISOString() } : {}),
+    ...(endsAt !== null && !stops ? { destroyedAt: endsAt } : {}),
+    ...(endsAt !== null && stops && isDirect(labels) ? { stoppedAt: endsAt } : {}),
+    ...(scheduling?.onInstanceStopAction?.discardLocalSsd ? { losesLocalSsd: 'true' } : {}),
   }
   const fixedAttemptToken = tokenIn(kind, name, zone)
   return {

@@ -14,11 +14,11 @@ const curl = execFileSync('sh', ['-c', 'command -v curl'], { encoding: 'utf8' })
 
 const expiryMs = bornMs + 600_000
 
-const start = async (changes = {}, nowMs = expiryMs + 5000, settings = {}) => {
+const start = async (changes = {}, nowMs = expiryMs + 5000, settings = {}, adapt = (request) => request) => {
   const world = await testWorld(settings)
   const { gcp } = world
   const direct = directBoxes(world)
-  const resource = await direct.make(direct.request(changes, nowMs))
+  const resource = await direct.make(adapt(direct.request(changes, nowMs)))
   const instance = (gcp.machine = gcp.instances.get(resource.immutableId))
   const folder = mkdtempSync(join(tmpdir(), 'lh-gcp-guard-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
@@ -77,6 +77,21 @@ describe('the guard of a GCP machine', () => {
     expect([await survives(), await guard()]).toEqual([true, { kind: 'unarmed', why: expect.stringContaining(why) }])
     restore()
     expect(await survives()).toBe(false)
+  })
+
+  it.each([
+    ['a foreign disk that would be deleted with it', {}, true],
+    ['no foreign disk', { disk: null }, false],
+    ['only a local SSD', { disk: { type: 'SCRATCH', source: undefined } }, false],
+    ['a foreign disk that survives it', { disk: { autoDelete: false } }, false],
+    ['a foreign disk, but no watcher', { isWatched: false }, false],
+    ['a foreign disk, but a scratch label', { scratchLabel: 'ci=true' }, false],
+  ])('of a machine with %s', async (_name, { disk = {}, isWatched = true, scratchLabel }, isSpared) => {
+    const adapt = (request) => ({ ...request, direct: { ...request.direct, isWatched }, config: { ...request.config, scratchLabel } })
+    const { instance, survives, guard } = await start({}, undefined, {}, adapt)
+    if (disk) instance.disks.push({ source: instance.disks[0].source.replace(/[^/]+$/, 'theirs'), autoDelete: true, ...disk })
+    expect(await guard()).toEqual(isSpared ? { kind: 'unarmed', why: expect.stringContaining('theirs') } : { kind: 'armed' })
+    expect(await survives()).toBe(isSpared)
   })
 
   it('is unarmed without a service account', async () => {
