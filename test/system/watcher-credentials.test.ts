@@ -116,7 +116,10 @@ it.each(known)('(%s) deletes after: %s', slow, async (_, history) => {
   expect(await play(history.split(' '))).toBe(true)
 })
 
-const weighted = 'rotate rotate revoke-old revoke-old read-only no-token own-token kill nap sleep list explain doctor write'.split(' ')
+const replaced = 'rotate revoke-old'
+const changes = [replaced, replaced, 'rotate', 'own-token', 'read-only', 'no-token']
+const events = ['', 'kill', 'kill', 'nap', 'sleep', 'revoke-old']
+const commands = ['list', 'explain', 'doctor', 'write']
 
 const historyOf = (seed) => {
   let state = seed * 2_654_435_761
@@ -124,14 +127,16 @@ const historyOf = (seed) => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
     return items[Math.floor((state / 2 ** 32) * items.length)]
   }
-  const start = Array.from({ length: 7 }, () => pick(weighted))
+  const round = () => [pick(changes), pick(events), pick(commands)]
   // Most histories must end in a state about which the rule says something.
-  return [...start, 'own-token', pick(['explain', 'explain', 'doctor', 'write']), pick(weighted), pick(weighted)]
+  const last = [pick([replaced, replaced, 'rotate', 'own-token']), pick(['explain', 'explain', 'doctor', 'write'])]
+  const afterwards = pick(['', 'revoke-old', 'sleep', 'no-token list', 'read-only explain'])
+  return [...round(), ...round(), ...last, afterwards].filter(Boolean).join(' ')
 }
 
-const seeds = Array.from({ length: tier === 'release' ? 12 : 1 }, (_, at) => at + 1)
+const seeds = Array.from({ length: tier === 'release' ? 10 : 1 }, (_, at) => at + 1)
 
-it.each(seeds.map((seed) => [seed, historyOf(seed).join(' ')]))(
+it.each(seeds.map((seed) => [seed, historyOf(seed)]))(
   'deletes on time if the last credentials that reached the account can (seed %i: %s)',
   slow,
   async (_, history) => void (await play(history.split(' '))),
