@@ -89,7 +89,8 @@ it('gives one error for an exhausted quota, and leaves nothing', async () => {
 it.each([
   ['brokered', '', false],
   ['brokered', ' --spot', true],
-  ['direct', '', true],
+  ['direct', '', false],
+  ['direct', ' --spot', true],
   ['direct', ' --keep', false],
 ])('a hold, a freeze and a retaining release of a %s%s machine say when it will be destroyed: %s', async (mode, flags, isLimited) => {
   await setUp(mode, { guardServiceAccount: guardAccount })
