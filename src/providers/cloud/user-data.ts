@@ -93,6 +93,10 @@ const agentOf = ({ ssh, direct, labels }: CreateRequest, guest: Guest): { unit: 
 const sshdFile = '/etc/ssh/sshd_config.d/00-leasehold.conf'
 const sshdSettings = 'PasswordAuthentication no\nKbdInteractiveAuthentication no\nClientAliveInterval 60\nAcceptEnv LC_LEASEHOLD\n'
 
+/** A background upgrade would hold apt's lock, and restart services during a job. */
+const aptFile = '/etc/apt/apt.conf.d/99leasehold'
+const aptSettings = 'APT::Periodic::Enable "0";\nDPkg::Lock::Timeout "300";\n'
+
 /** The result depends on neither the time nor the lifetime, so every call of an attempt sends the same text. */
 export const cloudInit = (request: CreateRequest, guest: Guest | Pick<Guest, 'user'>): string => {
   const [{ ssh, setup }, { user }] = [request, guest]
@@ -115,6 +119,7 @@ export const cloudInit = (request: CreateRequest, guest: Guest | Pick<Guest, 'us
     ssh_keys: { ed25519_private: ssh.hostKey.privateKey, ed25519_public: ssh.hostKey.publicKey },
     write_files: [
       ...Object.entries(files).map(([path, content]) => ({ path, ...encoded(content) })),
+      { path: aptFile, content: aptSettings },
       ...Object.entries(('append' in guest && guest.append) || {}).map(([path, content]) => ({ path, content, append: true })),
     ],
     ...(runcmd.length > 0 ? { runcmd } : {}),

@@ -28,6 +28,20 @@ describe('user data', () => {
     expect(cloudInit(later, scripts)).toBe(cloudInit(request, scripts))
   })
 
+  it.runIf(existsSync('/usr/bin/apt-config'))("turns off apt's periodic runs and sets its lock timeout, and nothing else", () => {
+    const files = JSON.parse(cloudInit(request, { user: 'worker' }).replace('#cloud-config', '')).write_files
+    const folder = mkdtempSync(join(tmpdir(), 'lh-apt-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const settingsWith = (text) => {
+      writeFileSync(join(folder, 'own'), `Dir::Etc::Parts "${folder}/none";\n${text}`)
+      const env = { APT_CONFIG: join(folder, 'own') }
+      return execFileSync('/usr/bin/apt-config', ['dump', '--no-empty'], { env, encoding: 'utf8', stdio: 'pipe' }).split('\n')
+    }
+    const usual = new Set(settingsWith(''))
+    const added = settingsWith(files.find(({ path }) => path.startsWith('/etc/apt/apt.conf.d/')).content).filter((line) => !usual.has(line))
+    expect(added).toEqual(['APT::Periodic::Enable "0";', 'DPkg::Lock::Timeout "300";'])
+  })
+
   it('refuses a login name that a shell would interpret', () => {
     expect(() => cloudInit(request, { ...scripts, user: 'a; b' })).toThrow('not a valid login name')
   })
