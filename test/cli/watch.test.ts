@@ -60,6 +60,16 @@ it('sends only what changed at home, in silence, and leaves nothing for the next
   expect((await runnerAt(folder, lease, box).run(':')).said).toMatch(/^synced 1 file [^\n]*\n$/)
 })
 
+it('sends a file of an ignored folder as soon as git tracks it', async () => {
+  await watch(async () => {
+    home('mkdir out/deep; echo tracked > out/deep/new; echo later > a')
+    await has('a', 'later')
+    expect(inBox('ls out')).toBe('tracked\n')
+    home('git add -f out/deep/new')
+    await has('out/deep/new', 'tracked')
+  })
+})
+
 it("archives the box's version of a file that both sides changed, and names a changed install file and a large file once", async () => {
   const options = { install: { run: ':', files: ['lo*'] }, sync: { limitBytes: 1000 } }
   const { said } = await watch(async ({ says }) => {

@@ -114,7 +114,8 @@ export const watchTree = async (
   const gitEvents = new AbortController()
   try {
     const onGitEvent = (_kind: string, name: string | null): void => {
-      if (name === 'HEAD') hints.add('')
+      // The index decides which files of an ignored folder are sent.
+      if (name === 'HEAD' || name === 'index') hints.add('')
     }
     watch(gitFolder, { signal: gitEvents.signal }, onGitEvent).on('error', folderEvents.onProblem)
   } catch (error) {
