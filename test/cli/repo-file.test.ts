@@ -41,6 +41,11 @@ const spawnInBox = (access, words, { cwd, variables }) => (
 const run = (line, changes = {}) =>
   box.run(line.split(' '), { door: async () => ({ spawnInBox }), environment: { ...box.environment, SECRET: 'canary' }, ...changes })
 
+it("reads the provider's name in any case", async () => {
+  write('provider: PROCESS\n')
+  expect([(await run('warmup')).status, created()[0].provider]).toEqual([0, 'process'])
+})
+
 it('applies flags over the job over the defaults, and starts a job at the root', async () => {
   write(`backend: ec2\ntype: big\nspot: true\nttl: 2h\nidle: 5m\nenv: [A=file, B=file, C=file]
 jobs:\n  test: {run: make test, ttl: 1h, env: {B: 010, C: job}}\n`)

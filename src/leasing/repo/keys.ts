@@ -108,7 +108,7 @@ const commandShape = { type: ['array', ...scalars], items: { type: scalars } }
 
 export const defaultKeys = {
   backend: key(word, "The backend. Default: the project's default backend."),
-  provider: key(word, 'The provider, instead of a backend.'),
+  provider: key((value) => word(value).toLowerCase(), 'The provider, instead of a backend.'),
   fleet: key(word, 'Take a ready box from this fleet.'),
   type: key(word, 'The instance type.'),
   image: key(word, 'The machine or container image.'),
