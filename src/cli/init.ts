@@ -116,6 +116,7 @@ const writeDockerStarter = async (cli: Cli, flags: Flags, config: string): Promi
       config,
       schema,
       command,
+      job: starter.testJob,
       sources,
       verdict: verdictOf(notes),
       missing: missingIn(notes),

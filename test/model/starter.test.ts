@@ -210,3 +210,54 @@ it("notes a workflow's lint step, and says how to run a service's start-up SQL",
   const texts = plan({ 'package.json': manifest({ test: 'jest', lint: 'eslint .' }) }, jobs).notes.map(({ text }) => text)
   expect(texts).toEqual([expect.stringContaining('"npm run lint"'), expect.stringContaining('start-up SQL from jobs.test.run')])
 })
+
+const pure = { 'pyproject.toml': '[project]\nname = "shop"', 'tests/test_a.py': '' }
+const compiled = { ...pure, 'src/fast.c': '' }
+const withFolder = (more) => ({ ...pure, 'pyproject.toml': `[tool.uv.sources]\nlib = { path = "lib"${more} }`, 'lib/setup.py': '' })
+const linksFolder = manifest({ test: 'jest' }, { dependencies: { lib: 'file:lib' } })
+const lockWith = (options) => JSON.stringify({ packages: [{ name: 'a/lib', 'transport-options': options }] })
+
+it.each([
+  [pure, 'pip install .', 'pip install -e .', ''],
+  [
+    pure,
+    'python -m pip install --no-deps ".[test]" ./plugin pytest',
+    'python -m pip install --no-deps -e ".[test]" -e ./plugin pytest',
+    '',
+  ],
+  [pure, 'pip install -e . -c ./pins -r needs/dev.txt', 'pip install -e . -c ./pins -r needs/dev.txt', ''],
+  [pure, 'uv pip install .', 'uv pip install -e .', ''],
+  [pure, 'uv sync --no-editable', 'uv sync', ''],
+  [pure, 'pip install --target lib .', '', 'pip install --target lib .'],
+  [{ ...pure, 'a/dev.txt': '-r own.txt', 'a/own.txt': 'six\n.' }, 'pip install -r a/dev.txt', '', 'pip install -r a/dev.txt'],
+  [{ ...pure, 'dev.txt': 'six # see docs/pins\n-e .' }, 'pip install -r dev.txt', 'pip install -r dev.txt', ''],
+  [compiled, 'pip install .', '', 'pip install .'],
+  [compiled, 'pip install six', 'pip install six', 'pip install -e .'],
+  [compiled, 'uv sync', 'uv sync', 'uv sync --inexact --reinstall-package shop'],
+  [compiled, 'poetry install', 'poetry install', 'poetry install --only-root'],
+  [withFolder(''), 'uv sync', 'uv sync', 'uv sync --inexact --reinstall-package lib'],
+  [withFolder(', editable = true'), 'uv sync', 'uv sync', ''],
+  [withFolder(''), 'poetry install', 'poetry install', 'poetry run pip install --no-deps ./lib'],
+  [{ 'package.json': linksFolder, 'yarn.lock': '' }, 'yarn', 'yarn', 'yarn install --frozen-lockfile --force'],
+  [{ 'package.json': linksFolder }, 'npm ci', 'npm ci', ''],
+  [
+    { 'composer.json': '{}', 'composer.lock': lockWith({ symlink: false }) },
+    'composer install',
+    'composer install',
+    'composer reinstall a/lib',
+  ],
+  [{ 'composer.json': '{}', 'composer.lock': lockWith({}) }, 'composer install', 'composer install', ''],
+  [{ 'go.mod': '' }, 'go install example.test/shop/cmd', 'go mod download', 'go install example.test/shop/cmd'],
+  [{ 'go.mod': '' }, 'go install example.test/tool@v1', 'go install example.test/tool@v1', ''],
+  [{ 'Cargo.toml': '' }, 'cargo install shop --path .', 'cargo fetch', 'cargo install shop --path .'],
+  [{ 'package.json': manifest({ test: 'jest', prepare: 'npm run dist', dist: 'tsc' }) }, 'npm ci', 'npm ci', 'npm run prepare'],
+  [{ 'package.json': manifest({ test: 'jest', prepare: 'husky' }) }, 'npm ci', 'npm ci', ''],
+])('no install keeps a copy of the project: %j with "%s"', (files, step, once, eachTime) => {
+  const { install, jobs } = plan(files, { test: { steps: steps(step, 'make test') } })
+  const [job] = Object.values(jobs)
+  const lines = install?.run.split('\n') ?? []
+  const beforeTests = job.run.split('\n').slice(0, -1)
+  expect(beforeTests.filter((line) => !line.includes('npm_config_prefix')).join('\n')).toBe(eachTime)
+  if (once !== '') expect(lines).toContain(once)
+  if (once !== step) expect(lines).not.toContain(step)
+})

@@ -64,6 +64,7 @@ const partlyRelease = [
   'test/modes/develop.test.ts',
   'test/modes/{deleters,lost-client}.test.ts',
   'test/cli/{any-name,job-work,long-job,running-job}.test.ts',
+  'test/cli/starter/reused-box.test.ts',
   'test/house/readme.test.ts',
   'test/swarm/oracle.test.ts',
   'test/deploy/files.test.ts',

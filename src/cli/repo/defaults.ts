@@ -4,9 +4,19 @@ import { isAbsolute, join, relative } from 'node:path'
 import type { Command } from 'commander'
 import type { Confinement } from '../../box/transfer/confine.ts'
 import { repositoryRoot } from '../../lib/git-root.ts'
+import { printable } from '../../lib/printable.ts'
 import { thisTree } from '../../model/lease/tree-name.ts'
 import { withArguments } from '../../model/repo/job-command.ts'
-import { forwardedBy, type Install, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo/defaults.ts'
+import {
+  forwardedBy,
+  type Install,
+  layered,
+  leaseKeys,
+  partialTestJob,
+  remaining,
+  without,
+  type RepoOptions,
+} from '../../model/repo/defaults.ts'
 import { isCi } from '../../leasing/settings/load.ts'
 import { findYamlFile } from '../../leasing/settings/config-file.ts'
 import { runsCode } from '../../model/repo/trust.ts'
@@ -63,6 +73,12 @@ const givenIn = (flags: Flags): RepoOptions => {
 const jobOf = (file: string, { jobs }: RepoFile, name: string): RepoOptions => {
   const job = jobs.get(name)
   if (job) return job
+  const partial = name === 'test' ? jobs.get(partialTestJob) : undefined
+  if (partial) {
+    const omissions = partial.description ? ` ${printable(partial.description)}.` : ''
+    const next = `Run the others with "leasehold run --job ${partialTestJob}", or add the missing tests and rename that job to test`
+    throw usageError(`${file} has no job "test", because its job ${partialTestJob} runs only some of the tests.${omissions} ${next}`)
+  }
   const known = [...jobs].map(([one, { description }]) => (description ? `${one} (${description})` : one))
   throw usageError(`${file} has no job "${name}"; ${known.length === 0 ? 'add it under "jobs:"' : `its jobs are ${known.join(', ')}`}`)
 }

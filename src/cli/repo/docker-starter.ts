@@ -18,6 +18,7 @@ import { withEnvFromComment } from './starter.ts'
 export const nextStep = ({ jobs }: Starter): string => {
   const steps = {
     test: 'run the tests with "leasehold run --job test"',
+    'some-tests': 'run some of the tests with "leasehold run --job some-tests"',
     dev: 'start the development server with "leasehold run --job dev"',
   }
   return jobs.map((name) => steps[name]).join(', or ') || 'run a command with "leasehold run -- COMMAND"'

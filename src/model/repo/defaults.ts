@@ -42,6 +42,9 @@ export interface RepoOptions {
   description?: string
 }
 
+/** The name of a drafted job that leaves out some of the project's tests, so that `--job test` cannot pass without them. */
+export const partialTestJob = 'some-tests'
+
 const placeKeys = ['backend', 'provider', 'fleet'] as const
 const machineKeys = ['type', 'image', 'region', 'disk', 'spot', 'workdir', 'user'] as const
 export const leaseKeys = [...placeKeys, ...machineKeys, 'ttl', 'idle', 'reuse', 'services'] as const

@@ -35,7 +35,7 @@ const initialize = async (name) => {
   const added = readdirSync(root).filter((file) => !before.includes(file))
   const result = JSON.parse(out)
   const { defaults, jobs } = await readRepoFile(result.config)
-  const { run, env } = jobs.get('test')
+  const { run, env } = jobs.get(result.job)
   // Vitest sets TEST, which Rake takes for a file.
   const variables = { ...process.env, TEST: undefined, ...defaults.env, ...env }
   const runJob = () => spawnSync('sh', ['-ec', run], { cwd: root, env: variables, encoding: 'utf8' })
@@ -85,7 +85,7 @@ it('ends with the verdict, and exits 0 for a partial draft too', async () => {
   const partial = await checkOut('node-workspace-guess').box.run(draft)
   expect([partial.status, partial.out.split('\n').at(-2)]).toEqual([
     0,
-    'The draft is partial. It leaves out the tests in packages/forgotten (add the command to jobs.test.run).',
+    'The draft is partial. It leaves out the tests in packages/forgotten (add the command to jobs.some-tests.run).',
   ])
   const complete = await checkOut('node-services').box.run(draft)
   expect(complete.out.split('\n').at(-2)).toBe('The draft has not been run yet. It leaves out no recognized tests.')
@@ -98,7 +98,7 @@ it('warns only where the user must act, and keeps every note in JSON', async () 
   expect((await initialize('php-composite')).err).toMatch(/warning: .*fonts-private.*\n.*warning: .*swoole/)
   expect(await initialize('go-make')).toMatchObject({
     verdict: 'partial',
-    missing: [{ tests: '"make test-cluster"', edit: 'add the command to jobs.test.run' }],
+    missing: [{ tests: '"make test-cluster"', edit: 'add the command to jobs.some-tests.run' }],
   })
 })
 

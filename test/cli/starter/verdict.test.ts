@@ -16,7 +16,7 @@ const draft = async (files, flags = ['--provider', 'docker']) => {
   }
   sh(root, 'git init -q')
   const { out, err } = await box.run(['init', '--repo', ...flags])
-  return { out, err, verdict: out.split('\n').at(-2), text: readFileSync(join(root, '.leasehold.yml'), 'utf8') }
+  return { box, out, err, verdict: out.split('\n').at(-2), text: readFileSync(join(root, '.leasehold.yml'), 'utf8') }
 }
 const job = (...steps) => ({ steps: steps.map((run) => ({ run })) })
 const project = (scripts, jobs = {}) => ({
@@ -44,6 +44,15 @@ it.each([
   const { verdict, text } = await draft(project(scripts, jobs))
   expect(verdict).toContain(wanted)
   expect(text).not.toMatch(/add (the command|it|a job)/)
+})
+
+it('names the job some-tests only if it leaves out a test command, which "--job test" then names', async () => {
+  const { box, out, text } = await draft(project({ 'test:integration': 'mocha slow' }))
+  expect([out, Object.keys(parse(text).jobs)]).toEqual([expect.stringContaining('"leasehold run --job some-tests"'), ['some-tests']])
+  const { status, err } = await box.run(['run', '--job', 'test'])
+  expect([status, err]).toEqual([2, expect.stringMatching(/Leaves out "npm run test:integration"\..*"leasehold run --job some-tests"/)])
+  const lacksService = { test: { steps: [{ uses: 'someone/setup-postgres@v1' }, { run: 'npm test' }] } }
+  for (const jobs of [{}, lacksService]) expect(Object.keys(parse((await draft(project({}, jobs))).text).jobs)).toEqual(['test'])
 })
 
 it('advises the dev job of a project without tests', async () => {

@@ -1,6 +1,6 @@
 /** Translates the `uses` steps of a workflow. */
 import { fillAll, listOf, type Mapping, mappingOf, textOf, variablesIn } from './expressions.ts'
-import { action, edits, missing, type Note, remark, unknown } from './notes.ts'
+import { action, edits, missingService, type Note, remark, unknown } from './notes.ts'
 
 /** The parsed `action.yml` of each action in the repository, by folder. */
 export type Actions = ReadonlyMap<string, unknown>
@@ -76,7 +76,7 @@ export const mayRunTestAction = (step: Mapping): boolean => testActions.test(nam
 export const actionNotes = (step: Mapping): Note[] => {
   const name = nameOf(step)
   if (name === '' || irrelevantActions.test(name)) return []
-  if (/postgres|mysql|mariadb|elasticsearch/.test(name)) return [missing(`the database of the action ${name}`, edits.service)]
+  if (/postgres|mysql|mariadb|elasticsearch/.test(name)) return [missingService(`the database of the action ${name}`, edits.service)]
   if (setupActions.test(name) || serviceOfAction(step)) {
     const given = Object.keys(mappingOf(step['with'])).filter((key) => !setupInputs.test(key))
     const inputs = [...given, ...Object.keys(mappingOf(step['env']))]

@@ -2,14 +2,16 @@
  * Decides what `init --repo --provider docker` writes. The job is the project's own test command. One job of a GitHub workflow supplies
  * the services, variables, preparing steps and further tests. Everything else in that job is irrelevant to the tests, or gets a note.
  */
+import { someOf } from '../../../lib/counted.ts'
 import { shellWord } from '../../../lib/shell-variables.ts'
+import { partialTestJob } from '../defaults.ts'
 import { kindOf, runnerNeed, summaryOf } from './commands.ts'
 import { isSkipped } from './expressions.ts'
 import { languages } from './languages/index.ts'
 import type { Files, Language, Tooling } from './languages/language.ts'
 import { node } from './languages/node.ts'
 import { reachedScripts } from './languages/scripts.ts'
-import { action, missing, type Note, remark } from './notes.ts'
+import { action, forJob, missing, missingService, type Note, omittedTests, remark } from './notes.ts'
 import { otherJobs, otherProjects, otherSuites } from './omissions.ts'
 import { takingArguments } from './package-manager.ts'
 import { callsGit, chooseProject, entryOf, fileNeedingGit, imageOf, type Project } from './project.ts'
@@ -18,13 +20,17 @@ import { translateSteps } from './steps.ts'
 import { isMode } from './variables.ts'
 import { chooseJob, type Job, noJob, readJobs, type Repository, sourceOf, testsOf } from './workflow.ts'
 
+type TestJob = 'test' | typeof partialTestJob
+
 export interface Starter {
   /** The keys of `.leasehold.yml`, each with where its value came from. The source of a fixed value is empty. */
   choices: { key: string; value: unknown; source: string; comment?: string }[]
   /** The commands that run the tests; null if none is known. */
   command: string | null
+  /** The name of the job that runs them. */
+  testJob: TestJob
   /** The jobs that have a command to run. */
-  jobs: ('test' | 'dev')[]
+  jobs: (TestJob | 'dev')[]
   /** Of the main project; empty for the root. */
   folder: string
   /** What was not translated. */
@@ -47,7 +53,7 @@ const serviceHints = ({ paths }: Files, job: Job, services: string[]): Note[] =>
   const hints: Note[] = []
   if (!hasJob) hints.push(remark('no main test job was found in a GitHub workflow, so add any services yourself'))
   if (commands.some((command) => startsServices.test(command)))
-    hints.push(missing('the services that the workflow starts in its own steps', 'add them under services'))
+    hints.push(missingService('the services that the workflow starts in its own steps', 'add them under services'))
   // A workflow that tests without these services shows that the tests need none of them.
   const note = hasJob ? remark : action
   if (services.length === 0 && composeFiles.length > 0)
@@ -112,6 +118,11 @@ export const planStarter = (repository: Repository): Starter => {
     ...serviceHints(files, job, names),
   ]
 
+  // Without a command, the job fails and says why.
+  const omitted = command === null ? [] : [...new Set(omittedTests(notes))]
+  const testJob: TestJob = omitted.length === 0 ? 'test' : partialTestJob
+  const description = omitted.length === 0 ? {} : { description: `Leaves out ${someOf(omitted, 5, '; ')}` }
+
   const install = { run: steps.install.run, files: steps.install.files.filter((file) => files.paths.includes(file)) }
   const variables = Object.entries({ ...tooling.env, ...steps.env })
   const env = Object.fromEntries(variables.filter(([name, value]) => !isMode(name, value)))
@@ -131,11 +142,12 @@ export const planStarter = (repository: Repository): Starter => {
     ...(Object.keys(env).length > 0 ? [{ key: 'env', value: env, source }] : []),
     {
       key: 'jobs',
-      value: { test: { env: testEnv, run: takingArguments(run, install.run) }, ...(dev.job && { dev: dev.job }) },
+      value: { [testJob]: { ...description, env: testEnv, run: takingArguments(run, install.run) }, ...(dev.job && { dev: dev.job }) },
       source: entry.command === null ? source : entrySource,
       ...(dev.job && names.length > 0 && { comment: sharing }),
     },
   ]
-  const usable = (['test', 'dev'] as const).filter((name) => (name === 'test' ? !lacksTests : dev.job !== undefined))
-  return { choices, command, jobs: usable, folder: project.folder, notes: [...new Map(notes.map((note) => [note.text, note])).values()] }
+  const usable = ([testJob, 'dev'] as const).filter((name) => (name === testJob ? !lacksTests : dev.job !== undefined))
+  const distinct = [...new Map(notes.map((note) => [note.text, forJob(testJob, note)])).values()]
+  return { choices, command, testJob, jobs: usable, folder: project.folder, notes: distinct }
 }

@@ -15,7 +15,7 @@ export interface Missing {
  * - `action` is printed as a warning, and `remark` appears only in the file and in JSON.
  */
 export type Note =
-  | ({ level: 'missing'; text: string } & Missing)
+  | ({ level: 'missing'; text: string; subject: 'tests' | 'service' } & Missing)
   | { level: 'unknown' | 'unknown-elsewhere' | 'action' | 'remark'; text: string }
 
 export const edits = {
@@ -25,7 +25,16 @@ export const edits = {
   service: 'add it under services',
 }
 
-export const missing = (tests: string, edit: string): Note => ({ level: 'missing', text: `${tests}; ${edit}`, tests, edit })
+type MissingNote = Extract<Note, { level: 'missing' }>
+
+export const missing = (tests: string, edit: string): MissingNote => ({
+  level: 'missing',
+  text: `${tests}; ${edit}`,
+  subject: 'tests',
+  tests,
+  edit,
+})
+export const missingService = (tests: string, edit: string): Note => ({ ...missing(tests, edit), subject: 'service' })
 export const unknown = (text: string): Note => ({ level: 'unknown', text })
 export const unknownElsewhere = (text: string): Note => ({ level: 'unknown-elsewhere', text })
 export const action = (text: string): Note => ({ level: 'action', text })
@@ -33,6 +42,16 @@ export const remark = (text: string): Note => ({ level: 'remark', text })
 
 export const missingIn = (notes: Note[]): Missing[] =>
   notes.flatMap((note) => (note.level === 'missing' ? [{ tests: note.tests, edit: note.edit }] : []))
+
+/** The tests that the job does not run at all. Without a service, it still runs its tests. */
+export const omittedTests = (notes: Note[]): string[] =>
+  notes.flatMap((note) => (note.level === 'missing' && note.subject === 'tests' ? [note.tests] : []))
+
+/** Makes a note's advice name this job instead of `test`. */
+export const forJob = (job: string, note: Note): Note => {
+  const renamed = (text: string): string => text.replaceAll('jobs.test.run', `jobs.${job}.run`)
+  return { ...note, text: renamed(note.text), ...('edit' in note && { edit: renamed(note.edit) }) }
+}
 
 export const verdictOf = (notes: Note[]): 'complete' | 'partial' => (missingIn(notes).length === 0 ? 'complete' : 'partial')
 

@@ -2,7 +2,7 @@
 import { mostServices, type Services } from '../../provision/services.ts'
 import { shellWords } from '../../../lib/shell-words.ts'
 import { isLiteral, listOf, type Mapping, mappingOf, textOf, variablesIn } from './expressions.ts'
-import { action, edits, missing, type Note, remark } from './notes.ts'
+import { action, edits, missingService, type Note, remark } from './notes.ts'
 import { outsideDatabases, type Variables } from './variables.ts'
 import type { Job, Step } from './workflow.ts'
 
@@ -77,7 +77,7 @@ export const translateServices = (job: Job): { services: Services; job: Job; not
     const port = isShared && portVariable ? main.published : main.own
     const others = Object.values(services)
     const leaveOut = (reason: string, edit = edits.service): void =>
-      void notes.push(missing(`the service ${name}, because ${reason}`, edit))
+      void notes.push(missingService(`the service ${name}, because ${reason}`, edit))
     if (!isLiteral(image)) leaveOut('its image is not a literal')
     else if (Number.isNaN(port)) leaveOut('its port is unknown')
     else if (others.some((one) => one.port === port))

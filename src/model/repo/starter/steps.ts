@@ -82,7 +82,8 @@ const obstacleIn = ({ files, project, toolings, entry, job, services, hasApt }: 
   return foreign && (step.kind === 'prepare' || (step.kind === 'test' && entry.command !== null)) ? `it needs ${foreign.name}` : null
 }
 
-const installOf = (plan: Plan, steps: Step[], write: (step: Step) => string): Translated['install'] => {
+/** @returns also `inJob`: the commands that copy or build the project itself, and so must run before each test */
+const installOf = (plan: Plan, steps: Step[], write: (step: Step) => string): Translated['install'] & { inJob: string[] } => {
   const { project, toolings, hasApt } = plan
   const installs = steps.filter(({ kind }) => kind === 'install')
   const scripts = [...steps.map(({ script }) => script), plan.entry.script].join('\n')
@@ -94,18 +95,29 @@ const installOf = (plan: Plan, steps: Step[], write: (step: Step) => string): Tr
   ])
   const isReplaced = ({ replacedBy }: Tooling): boolean =>
     installs.some((step) => step.folder === project.folder && !/\bcd /.test(step.script) && installsWith(replacedBy, step))
+  const once: string[] = []
+  const inJob: string[] = []
+  const place = (folder: string, script: string, toLine: (script: string) => string): void => {
+    const { installOnce } = project.language
+    const lasting = installOnce ? installOnce(plan.files, folder, script) : script
+    if (lasting === null) inJob.push(toLine(script))
+    else once.push(toLine(lasting))
+  }
+  for (const { install } of toolings.filter((one) => !isReplaced(one)))
+    place(project.folder, install, (script) => inFolder(project.folder, script))
+  for (const step of installs) place(step.folder, step.script, (script) => write({ ...step, script }))
+  for (const { rebuild = [] } of toolings) inJob.push(inFolder(project.folder, rebuild.join('\n')))
   const lines = [
     ...(hasApt && packages.size > 0
       ? ['apt-get update', `DEBIAN_FRONTEND=noninteractive apt-get install --yes ${[...packages].join(' ')}`]
       : []),
     ...toolings.map(({ setup }) => setup),
-    ...toolings.filter((one) => !isReplaced(one)).map(({ install }) => inFolder(project.folder, install)),
-    ...installs.map(write),
+    ...once,
     ...toolings.map(({ runner }) => runner),
   ]
   const folders = new Set([project.folder, ...installs.map(({ folder }) => folder)])
   const files = [...folders].flatMap((folder) => toolings.flatMap((one) => one.files).map((file) => pathIn(folder, file)))
-  return { run: [...new Set(lines)].filter(Boolean).join('\n'), files: [...new Set(files)] }
+  return { run: [...new Set(lines)].filter(Boolean).join('\n'), files: [...new Set(files)], inJob }
 }
 
 interface Tests {
@@ -201,7 +213,7 @@ export const translateSteps = (plan: Plan): Translated => {
     if (!copied.includes(step)) notes.push(...noteOn(plan, step, tests, reached.includes(step) ? 'before' : 'after'))
   }
 
-  const install = installOf(plan, copied, write)
+  const { inJob: rebuilds, ...install } = installOf(plan, copied, write)
   const prefix = /npm (i|install) (-g|--global)/.test(install.run) ? [userPrefix] : []
   const inJob = copied.filter(({ kind }) => kind === 'prepare' || kind === 'test')
   const skipsDatabase = inJob.some(({ script }) => usesDatabase.test(script)) || outsideDatabases(variables, services).length > 0
@@ -211,7 +223,7 @@ export const translateSteps = (plan: Plan): Translated => {
   const lastEntry = [project.folder && `cd ${shellWord(project.folder)}`, own]
   const entryLines = added.length === 0 ? lastEntry : [inFolder(project.folder, own, ownVariables(main))]
   const after = inJob.filter((step) => !before.includes(step))
-  const lines = [...prefix, ...before.map(write), ...(entry.command === null ? [] : entryLines), ...after.map(write)]
+  const lines = [...prefix, ...rebuilds, ...before.map(write), ...(entry.command === null ? [] : entryLines), ...after.map(write)]
   const command = [entry.command, ...added.map(({ script }) => script)].filter(Boolean).join('\n') || null
   return {
     install: { ...install, run: [...prefix, install.run].join('\n') },

@@ -1,6 +1,6 @@
 /** Decides which variables and addresses of a workflow may reach a box. */
 import { isLiteral, shardName } from './expressions.ts'
-import { action, missing, type Note, remark } from './notes.ts'
+import { action, missingService, type Note, remark } from './notes.ts'
 
 export type Variables = Record<string, string>
 
@@ -50,7 +50,9 @@ export const copyVariables = (variables: Variables, services: string[]): { env: 
   for (const [name, value] of Object.entries(variables)) {
     const note = reportingVariable.test(name) ? remark : action
     if (outside.includes(name))
-      notes.push(missing(`any tests that need ${name}, which may name a database outside the box`, 'point it at a service under env'))
+      notes.push(
+        missingService(`any tests that need ${name}, which may name a database outside the box`, 'point it at a service under env'),
+      )
     else if (shardName.test(name) || /--(shard|splits)\b/.test(value))
       notes.push(remark(`the variable ${name} selects a shard of the tests`))
     else if (!isLiteral(value)) notes.push(note(`the variable ${name} is not a literal; set it under env`))

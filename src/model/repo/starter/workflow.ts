@@ -17,7 +17,7 @@ import {
   variablesIn,
 } from './expressions.ts'
 import type { Files } from './languages/language.ts'
-import { action, edits, missing, type Note, remark, unknown } from './notes.ts'
+import { action, edits, missing, missingService, type Note, remark, unknown } from './notes.ts'
 import type { Variables } from './variables.ts'
 
 export interface Repository {
@@ -90,7 +90,7 @@ const keyNotes = (workflow: Mapping, job: Mapping, steps: Mapping[]): Note[] => 
     ...(called ? [unknown(`the workflow ${called}`)] : []),
     ...(keys.size > 0 ? [remark(`the workflow's job also had: ${[...keys].join(', ')}`)] : []),
     ...computed.map((key) => {
-      if (key === 'services') return missing('the services that the workflow computes with an expression', 'add them under services')
+      if (key === 'services') return missingService('the services that the workflow computes with an expression', 'add them under services')
       return /matrix|strategy/.test(key)
         ? remark(`the workflow computes its ${key} with an expression`)
         : action(`the workflow computes its ${key} with an expression; set the value in the file`)

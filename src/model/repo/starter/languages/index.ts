@@ -1,4 +1,5 @@
 /** The known languages. */
+import { commandsOf } from '../commands.ts'
 import { action } from '../notes.ts'
 import { type Files, type Language, type Tooling, wholeFile } from './language.ts'
 import { node } from './node.ts'
@@ -59,6 +60,16 @@ const goTooling = ({ read, paths }: Files): Tooling => {
     })),
   }
 }
+
+/** Without a version, `go install` builds from the current module. */
+const installsOwnGo = (command: string): boolean => /^go install( |$)/.test(command) && !command.includes('@')
+
+const installsOwnRust = (command: string): boolean => /^cargo install .*--path[ =]/.test(command)
+
+const unless =
+  (copiesProject: (command: string) => boolean): NonNullable<Language['installOnce']> =>
+  (_files, _folder, script) =>
+    commandsOf(script).some(copiesProject) ? null : script
 
 const rustTooling = ({ read }: Files): Tooling => {
   const members = /^members *=[^\]]*/m.exec(read('Cargo.toml') ?? '')?.[0] ?? ''
@@ -125,6 +136,7 @@ export const languages: Language[] = [
     input: 'go-version',
     supported: [],
     image: (version = 'latest') => `golang:${version}`,
+    installOnce: unless(installsOwnGo),
     tooling: goTooling,
   },
   {
@@ -161,6 +173,7 @@ export const languages: Language[] = [
     input: 'toolchain',
     supported: [],
     image: (version = '1') => `rust:${version}`,
+    installOnce: unless(installsOwnRust),
     tooling: rustTooling,
   },
   php,

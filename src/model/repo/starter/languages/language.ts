@@ -43,6 +43,8 @@ export interface Tooling {
   runner?: string
   /** Those of them that exist decide when the install runs again. */
   files: string[]
+  /** Commands that repeat the parts of the install which copy or build the repository's own code, before each test. */
+  rebuild?: string[]
   /** Used unless the workflow prepares the database. */
   prepareDatabase?: string
   /** Runs the whole suite. Null if the project has no known entry. */
@@ -92,6 +94,11 @@ export interface Language {
   image: (version: string | undefined, files: Files) => string
   /** Its image has no `make`. */
   lacksMake?: true
+  /**
+   * A reused box installs once, and would then test a copy of the project from that time. `folder` is the script's, in the repository.
+   * @returns the install script in a form that copies nothing of the project, or null if it must run before each test
+   */
+  installOnce?: (files: Files, folder: string, script: string) => string | null
   tooling: (files: Files, context: Context) => Tooling
 }
 

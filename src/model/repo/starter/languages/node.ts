@@ -1,6 +1,7 @@
 import { shellWord } from '../../../../lib/shell-variables.ts'
-import { nodeManagerOf } from '../package-manager.ts'
-import { type Files, type Language, type Suite, type Tooling, wholeFile } from './language.ts'
+import { kindOf } from '../commands.ts'
+import { type NodeManager, nodeManagerOf } from '../package-manager.ts'
+import { type Files, type Language, pathIn, type Suite, type Tooling, wholeFile } from './language.ts'
 import { manifestScripts, membersOf, reachedScripts, testScript } from './scripts.ts'
 
 /** Runs the test script of each package that has one. */
@@ -28,6 +29,29 @@ const devScript = (scripts: ReadonlyMap<string, string>): string | undefined => 
   return devServers.test(scripts.get('start') ?? '') ? 'start' : undefined
 }
 
+const builds = /\b(build|compile|generate|codegen|tsc|tsup|tsdown|unbuild|rollup|esbuild|webpack|babel|swc|node-gyp)\b/
+
+/** The install runs these scripts of the project, and the tests may use what they build. */
+const buildHooks = ({ read }: Files, manager: string): string[] => {
+  const scripts = manifestScripts(read('package.json'))
+  const hooks = ['install', 'postinstall', 'prepublish', 'prepare'].filter((hook) => {
+    const script = scripts.get(hook) ?? ''
+    const reached = [script, ...reachedScripts(read, script)].join('\n')
+    return builds.test(reached) && kindOf(reached) !== 'publish'
+  })
+  const commands = hooks.map((hook) => `${manager} run ${hook}`)
+  const hasImplicitBuild = read('binding.gyp') !== null && !scripts.has('install')
+  return hasImplicitBuild ? ['npm exec -c "node-gyp rebuild"', ...commands] : commands
+}
+
+/** Only npm links a dependency on a folder. The other managers copy it. */
+const refreshCopies = (files: Files, { name, providedBy, install }: NodeManager): string[] => {
+  const manifests = ['', ...membersOf(files, '')].map((folder) => files.read(pathIn(folder, 'package.json')) ?? '')
+  if (name === 'npm' || !manifests.some((text) => /"file:(?![^"]*\.(tgz|tar\.gz)")/.test(text))) return []
+  if (providedBy === 'corepack') return ['yarn install --no-immutable']
+  return [name === 'pnpm' ? install : `${install} --force`]
+}
+
 export const node: Language = {
   name: 'JavaScript',
   manifests: ['package.json'],
@@ -44,7 +68,8 @@ export const node: Language = {
   supported: [['package.json', /"engines":[^}]*"node":\s*"(?:[^"]*\|\| *)?(?:[~^v=]*|>= *(?=[^"]*<))(\d+)[^"|]*"/g]],
   image: (version = 'lts') => `node:${version.replace('lts/', '')}`,
   tooling: (files, workflow): Tooling => {
-    const { name, lockfile, providedBy, install } = nodeManagerOf(files.read, workflow)
+    const manager = nodeManagerOf(files.read, workflow)
+    const { name, lockfile, providedBy, install } = manager
     const scripts = manifestScripts(files.read('package.json'))
     const { script, others, notes } = testScript(scripts, 'package.json', `${name} run`)
     const dev = devScript(scripts)
@@ -62,6 +87,7 @@ export const node: Language = {
       files: [lockfile ?? 'package.json'],
       replacedBy: new RegExp(`^${name}( (ci|i|install))?( +--(?!global)\\S+)*$`),
       accepts: new RegExp(`^${name}\\b(?!.* (-g|--global))|^npm (i|install) (-g|--global) (?!npm|pnpm|yarn|corepack)|^playwright install`),
+      rebuild: [...refreshCopies(files, manager), ...buildHooks(files, name)],
       test: script ? own : (isGuess && workspace) || null,
       ...(dev && { dev: `${name} run ${dev}` }),
       isGuess,

@@ -1,4 +1,5 @@
 /** PHP's official image has no Composer and few extensions, so the install adds them with the image's own helpers. */
+import { shellWord } from '../../../../lib/shell-variables.ts'
 import { listOf, type Mapping, mappingOf, textOf } from '../expressions.ts'
 import { action, type Note } from '../notes.ts'
 import { type Files, type Language, type Tooling, wholeFile } from './language.ts'
@@ -89,6 +90,14 @@ const setupOf = (extensions: string[]): string => {
   ].join('\n')
 }
 
+/** Composer links a package from a folder, unless its repository says `symlink: false`. */
+const refreshCopies = ({ read }: Files): string[] => {
+  const lock = manifestOf(read('composer.lock'))
+  const packages = [...listOf(lock['packages']), ...listOf(lock['packages-dev'])].map(mappingOf)
+  const copied = packages.filter((one) => mappingOf(one['transport-options'])['symlink'] === false)
+  return copied.map((one) => `composer reinstall ${shellWord(textOf(one['name']))}`)
+}
+
 const tooling: Language['tooling'] = (files, { inputs, image, serviceImages }): Tooling => {
   const scripts = manifestScripts(files.read('composer.json'))
   const [required = {}] = requirementsOf(files)
@@ -98,6 +107,7 @@ const tooling: Language['tooling'] = (files, { inputs, image, serviceImages }): 
   const common = {
     install: 'composer install',
     replacedBy: /^composer (install|update)/,
+    rebuild: refreshCopies(files),
     files: ['composer.json', 'composer.lock'],
     test: script ? 'composer test' : usual,
     ...(scripts.has('dev') && { dev: 'composer run-script dev' }),

@@ -3,14 +3,11 @@ import { bare, commandsOf, kindOf } from '../commands.ts'
 import { remark } from '../notes.ts'
 import { pythonManagers } from '../package-manager.ts'
 import { type Files, type Language, type Tooling, wholeFile } from './language.ts'
+import { makeEditable, manifests, pipInstall, rebuildWith, section } from './python-install.ts'
 
-const manifests = ['pyproject.toml', 'setup.py', 'setup.cfg']
 const testFiles = /(^|\/)(test_[^/]*|[^/]*_test|tests)\.py$/
 const requirements = /^((dev|tests?)[_/-])?requirements([_/-](dev|tests?|testing))?\.txt$/
-const pipInstall = /^(uv )?pip3? install/
 const installsProject = /^(uv )?pip3? install.* (-r|--requirement|["']?\.)/
-
-const section = (text: string | null, name: string): string => text?.split(/^(?=\[)/m).find((one) => one.startsWith(`[${name}]`)) ?? ''
 
 /** The group of dependencies that the tests need. */
 const testGroup = (groups: string): string | undefined =>
@@ -90,6 +87,7 @@ const tooling: Language['tooling'] = (files, { scripts }): Tooling => {
       install,
       replacedBy,
       accepts: pipInstall,
+      rebuild: rebuildWith(name, files),
       files: [lockfile, ...manifests],
       test: test && `${name} run ${test}`,
       reach,
@@ -134,5 +132,6 @@ export const python: Language = {
     ['pyproject.toml', /^(?:requires-)?python *= *["'](?:[=~ ]*|>= *(?=.*<=? *3))(\d+\.\d+)/gm],
   ],
   image: (version = '3') => `python:${version}`,
+  installOnce: makeEditable,
   tooling,
 }
