@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, posix } from 'node:path'
 import type { ReadEntry } from 'tar'
 import { messageOf } from '../client/errors.ts'
+import type { Stamp } from '../model/repo/job-files.ts'
 import type { Access } from '../model/wire/index.ts'
 import type { BoxContext } from './context.ts'
 import { BoxError, invalidInput } from './errors.ts'
@@ -124,7 +125,8 @@ export const copyOutOfStopped = async (copy: StoppedCopy, source: string, destin
     await mirror(copy, root, [beforePattern(path)], access.folder)
     const contents = ['', '.', '..'].includes(posix.basename(source)) ? '/.' : ''
     const copied = await copyOut({ ...copy, box: localShell(copy, root), sharesFiles: false }, `${root}${path}${contents}`, destination)
-    return { ...copied, warnings: copied.warnings.map(asInBox) }
+    const stamps = copied.stamps?.map(([name, stamp]): [string, Stamp] => [asInBox(name), stamp]) ?? []
+    return { ...copied, warnings: copied.warnings.map(asInBox), stamps }
   } catch (error) {
     throw new BoxError('transfer_failed', asInBox(messageOf(error)))
   } finally {

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import type { BoxContext } from '../box/context.ts'
+import { beginSave } from '../box/saves.ts'
 import { copyOutOfStopped } from '../box/stopped-copy.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { noteCopied } from '../box/tree/copied.ts'
@@ -62,10 +63,12 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
   const target = resolve(cli.io.folder, destination.path)
   const copyEach = async (context: BoxContext, box: CopiedBox, copyOne: (path: string) => Promise<Copied>): Promise<void> => {
     let files = 0
+    const noteSaved = from ? await beginSave(context, box) : undefined
     for (const { path } of sources) {
       const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch((error: unknown) => {
         throw new CliError(`failed to copy ${path || '.'}: ${messageOf(error)}`)
       })
+      noteSaved?.(copied.stamps ?? [])
       if (from && copied.isWhole !== false) await noteFetched(context, box, [path])
       files += copied.files
       if (!flags['quiet'] && !flags.json) cli.say(copied.summary)

@@ -28,12 +28,12 @@ export const define = (command: Command, cli: Cli): void => {
       async ({ handle, context, connection, signal }) => {
         await requireClaim(handle, flags)
         const { killed, detached } = await stopDetached(context, connection, signal)
-        if (detached === null) return noDetachedCommand(connection.lease)
+        if (detached === null) return noDetachedCommand(context, connection.lease)
         await recordEnd(context, connection, detached, signal)
         showOutcome(cli, flags, connection.lease, detached, killed ? 'killed' : 'ended')
       },
-      async ({ lease }, access, signal) => {
-        const detached = (await readStoppedDetached(lease, access, signal)) ?? noDetachedCommand(lease)
+      async ({ holder, lease }, access, signal) => {
+        const detached = (await readStoppedDetached(lease, access, signal)) ?? noDetachedCommand(holder, lease)
         if (detached.isRunning)
           throw new CliError(`lease ${lease.id} has expired, so its command cannot be signalled; it ends when the box stops`)
         showOutcome(cli, flags, lease, detached, 'box-stopped')

@@ -156,11 +156,11 @@ const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }
   const { follow, connectTimeout = defaultConnectMs } = flags as { follow?: true; connectTimeout?: number }
   const { lease } = connection
   const read = outputReader(context, connection, { signal, patienceMs: follow ? connectTimeout : 0 })
-  let part = (await readExisting(read)) ?? noDetachedCommand(lease)
+  let part = (await readExisting(read)) ?? noDetachedCommand(context, lease)
   await printExisting(cli, flags, lease, part)
   while (follow && (part.state === 'running' || part.hasMore)) {
     if (!part.hasMore) await sleep(pauseMs, undefined, { signal })
-    part = (await read(waitSeconds)) ?? noDetachedCommand(lease)
+    part = (await read(waitSeconds)) ?? noDetachedCommand(context, lease)
     await print(cli, flags, part.output)
   }
   await recordEnd(context, connection, part, signal)
@@ -181,9 +181,7 @@ const runningJob = (cli: Cli, flags: Flags, box: UsedBox): JobBox => ({
 const stoppedJob = async (cli: Cli, flags: Flags, handle: LeaseHandle, access: Access, signal: AbortSignal): Promise<JobBox> => {
   const { holder, lease } = handle
   const part = await readStoppedDetached(lease, access, signal)
-  if (part === null && holder.claims.resultFacts(lease.id).detached === 'none') return noDetachedCommand(lease)
-  if (part === null)
-    throw new CliError(`the output of the detached command in ${lease.id} is lost: it was in memory, or in a container that was removed`)
+  if (part === null) return noDetachedCommand(holder, lease)
   const workingFolder = access.kind === 'docker' ? access.folder : holder.folder
   return {
     handle,

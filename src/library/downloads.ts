@@ -1,18 +1,22 @@
 /** Tracks a program's failed downloads, so that `await using` does not delete their only copy. */
 import { posix } from 'node:path'
 import { hasCode } from '../box/errors.ts'
+import { beginSave } from '../box/saves.ts'
 import type { Copied } from '../box/transfer/copy.ts'
 import { isCopiedWith, noteFetched, unsavedOf } from '../box/unsaved.ts'
 import { messageOf } from '../client/errors.ts'
+import { outlastPauses } from '../leasing/outlast-pauses.ts'
 import { pathsToDownload } from '../model/repo/unsaved.ts'
 import type { Use } from './use.ts'
 
-const noteFailure = ({ context, handle: { lease }, failedDownloads }: Use, path: string): void => {
+const noteFailure = async ({ context, handle, failedDownloads }: Use, path: string): Promise<void> => {
+  const { lease } = handle
   failedDownloads.set(path, 'unrecorded')
   if (context.claims.read(lease.id).kind !== 'claim') return
   try {
     unsavedOf(context, lease).add({ kind: 'download', paths: [path] })
     failedDownloads.set(path, 'recorded')
+    await outlastPauses(handle)
   } catch (error) {
     context.reporter.warn(`could not record the unsaved results of ${lease.id}: ${messageOf(error)}`)
   }
@@ -21,12 +25,14 @@ const noteFailure = ({ context, handle: { lease }, failedDownloads }: Use, path:
 export const trackDownload = async (use: Use, source: string, download: () => Promise<Copied>): Promise<void> => {
   const { context, connection, failedDownloads } = use
   const path = /^(\/|~\/|~$)/.test(source) ? source : posix.join(use.subfolder, source)
+  const noteSaved = await beginSave(context, connection)
   const copied = await download().catch(async (error: unknown) => {
     const isMissing = hasCode(error, 'file_not_found')
     if (isMissing && failedDownloads.delete(path)) await noteFetched(context, connection, [path])
-    if (!isMissing && !hasCode(error, 'box_closed')) noteFailure(use, path)
+    if (!isMissing && !hasCode(error, 'box_closed')) await noteFailure(use, path)
     throw error
   })
+  noteSaved(copied.stamps ?? [])
   const wasCopied = isCopiedWith(context, connection, [path])
   for (const failed of failedDownloads.keys()) if (wasCopied(failed)) failedDownloads.delete(failed)
   if (copied.isWhole !== false) await noteFetched(context, connection, [path])

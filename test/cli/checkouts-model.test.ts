@@ -354,38 +354,41 @@ it.each(syncSeeds)(
 )
 
 const dayStep = fc.record({
-  action: fc.constantFrom('job', 'job', 'job', 'job', 'run', 'fetch', 'stop', 'stop', 'replace'),
+  action: fc.constantFrom('job', 'job', 'job', 'job', 'run', 'fetch', 'copy', 'install', 'stop', 'stop', 'replace'),
   /** A job writes its line to this file and to its output. */
-  path: fc.constantFrom('code', 'code', 'new', 'deep/new', 'ignored'),
+  path: fc.constantFrom('code', 'new', 'deep/new', 'ignored', 'build/deep/model', 'data/rows', 'demo.mp4', 'was-file/inner', 'was-folder'),
   isRead: fc.boolean(),
   reboots: fc.constantFrom(false, false, false, true),
 })
 
 withDocker("a work tree's box", () =>
   it.each(syncSeeds)(
-    'loses no unignored file or unread output of a job to a stop or a second job, except by --replace (seed %i)',
+    'loses no file or unread output of a job to a stop or a second job, except the edits that --replace overwrites (seed %i)',
     { timeout: 240_000 * patience },
     async (seed) => {
       const { cli, ok, home, json, docker, root, reboot } = await openWorkTree('direct')
-      home('echo ignored > .gitignore')
+      home(`printf 'ignored\\nbuild\\n' > .gitignore; mkdir was-folder; touch was-file was-folder/old lock
+        printf 'exclude: [data, "*.mp4"]\\ninstall: {run: mkdir -p build && cp lock build, files: [lock]}\\n' >> .leasehold.yml`)
+      const typeChanges = { 'was-file/inner': '[ -d was-file ] || rm was-file', 'was-folder': '[ -f was-folder ] || rm -r was-folder' }
       /** The lines that must be in the box, the checkout or `replaced`. A `row` is in a file, and `output` is unread. */
       let owed = []
       let box = null
-      const discard = (kind) => {
-        owed = owed.filter((line) => !line.startsWith(kind))
-      }
+      let lastOutput
       const read = async () => {
         await ok('logs .')
-        discard('output')
+        owed = owed.filter((line) => line !== lastOutput)
       }
       const job = async ({ path: name, isRead }, at, flags = '') => {
-        const script = `mkdir -p deep; echo row-${at} >> ${name}; echo output-${at}`
+        const script = `${typeChanges[name] ?? ':'}; mkdir -p ${dirname(name)}; echo row-${at} >> ${name}; echo output-${at}`
         let started = await cli(`run --detach${flags} -- ${script}`)
-        if (started.err.includes('because the job sh')) started = await ok('run --sync-back').then(() => cli(`run --detach -- ${script}`))
+        if (started.err.includes('because the job sh')) started = await cli('run --sync-back').then(() => cli(`run --detach -- ${script}`))
+        // A path that has changed its type stops every sync.
+        if (started.status !== 0) started = await cli(`run --no-sync --detach${flags} -- ${script}`)
         expect(started.status, started.err).toBe(0)
         box = await json('status .')
         await until(() => docker('exec', box.cloudID, 'cat', `/.leasehold-guard/tmp/${box.id}/status`).catch(() => ''), 'the job ends')
-        owed.push(`output-${at}`, ...(name === 'ignored' ? [] : [`row-${at}`]))
+        lastOutput = `output-${at}`
+        owed.push(lastOutput, `row-${at}`)
         if (isRead) await read()
       }
       const stop = async () => {
@@ -400,20 +403,21 @@ withDocker("a work tree's box", () =>
       const play = async (next, at) => {
         if (next.action === 'job' || box === null) return job(next, at)
         if (next.action === 'stop') return next.reboots ? reboot().then(stop) : stop()
-        if (next.action === 'fetch') return ok('run --sync-back')
-        if (next.action === 'run') return cli('run -- true')
-        const edited = await docker('exec', box.cloudID, 'sh', '-c', 'cat code new deep/new 2> /dev/null || :')
+        if (next.action === 'fetch') return cli('run --sync-back')
+        if (next.action === 'copy') return cli(`cp .:${next.path} ../copies/${at}/`)
+        if (next.action === 'install') home(`echo ${at} > lock`)
+        if (next.action === 'run' || next.action === 'install') return cli('run -- true')
+        const edited = await docker('exec', box.cloudID, 'sh', '-c', 'cat code new deep/new was-file/inner was-folder 2> /dev/null || :')
         owed = owed.filter((line) => !edited.split('\n').includes(line))
-        discard('output')
         return job(next, at, ' --replace')
       }
       const findLost = async () => {
         const search = "grep -rhE '^(row|output)-[0-9]+$'"
         const inBox = box ? await docker('exec', box.cloudID, 'sh', '-c', `${search} . /.leasehold-guard/tmp || :`) : ''
-        const found = `${inBox}\n${sh(root, `${search} a replaced || :`)}`.split('\n')
+        const found = `${inBox}\n${sh(root, `${search} a replaced copies || :`)}`.split('\n')
         return owed.filter((line) => !found.includes(line))
       }
-      const steps = [...fc.sample(dayStep, { seed, numRuns: 16, unbiased: true }), { action: 'stop', path: 'code' }]
+      const steps = [...fc.sample(dayStep, { seed, numRuns: 24, unbiased: true }), { action: 'stop', path: 'code' }]
       for (const [at, next] of steps.entries()) {
         await play(next, at)
         expect(await findLost(), `step ${at}: ${JSON.stringify(next)}`).toEqual([])

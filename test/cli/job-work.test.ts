@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { onSshd, openWorld } from '../library/world.ts'
 import { openWorkTree } from '../modes/work-tree-world.ts'
 import { modes, slow } from '../modes/world.ts'
-import { removeFolder } from '../support/remove-folder.ts'
+import { removeJobFolders } from '../support/job-folders.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
 import { hasSshd } from '../support/services/sshd.ts'
 import { rowsOfTier, tier } from '../support/tiers.ts'
@@ -49,10 +49,77 @@ const begin = async (open, settings = '') => {
 const playsDays = (open, inNewBox = 'test ! -e data.signal') => {
   it('"stop ." copies the edits, new files, links and deletions of a job that was read, and no other file', slow, async () => {
     const { job, home, stop } = await begin(open, 'install: {run: echo 1 > installed, files: [code]}\\n')
-    await job('echo new > code; mkdir sub; echo made > sub/made; ln -s code link; rm gone; echo x > x.signal; touch same; echo both > both')
+    await job('echo new > code; mkdir sub; echo made > sub/made; ln -s code link; rm gone; touch same; echo both > both')
     home('echo both > both')
     expect(await stop()).toEqual(['changed/code:new', 'changed/sub/made:made', 'deleted.txt:gone', 'links.txt:link -> code'])
     expect(home('git status --short')).toBe('?? both\n')
+  })
+
+  it('"stop ." copies the ignored and excluded files since the first job, but no cache or installed file', slow, async () => {
+    const install = 'install: {run: mkdir -p deps.signal && cp code deps.signal, files: [code]}\\n'
+    const { ok, job, home, root } = await begin(open, `exclude: [data, "*.mp4"]\\n${install}`)
+    home(`printf 'node_modules\\n*.pyc\\n' >> .gitignore`)
+    await ok('run -- echo earlier > earlier.signal')
+    await job('mkdir -p data/deep; echo rows > data/deep/result.csv; echo film > demo.mp4; ln data/deep/result.csv data/same')
+    home('echo edited > code')
+    await job(`mkdir -p node_modules a/__pycache__ b/__pycache__ out.signal/target .lint; echo log > out.signal/log; echo '*' > .lint/.gitignore
+      for file in node_modules/x a/__pycache__/x.pyc b/__pycache__/x.pyc out.signal/target/CACHEDIR.TAG .lint/CACHEDIR.TAG; do echo 1 > $file; done`)
+    const { err } = await ok('stop .')
+    expect(err).toContain('Skipped as caches: **/__pycache__, .lint, node_modules, out.signal/target. ')
+    const copy = ['data/deep/result.csv:rows', 'data/same:rows', 'demo.mp4:film', 'out.signal/log:log']
+    expect(sh(root, `cd ${folderIn(err)}/changed; grep -r . | sort`)).toBe(`${copy.join('\n')}\n`)
+  })
+
+  it('"stop ." copies what a job wrote into a folder that was a file, and the reverse', slow, async () => {
+    const { job, home, stop } = await begin(open)
+    home('mkdir folder; echo old > folder/old')
+    await job('rm -r same folder; mkdir same; echo 1 > same/inner; echo 2 > folder')
+    expect(await stop()).toEqual(['changed/folder:2', 'changed/same/inner:1', 'deleted.txt:folder/old', 'deleted.txt:same'])
+  })
+
+  it('"stop ." skips the versions that a download or cp has saved, and copies a later one', slow, async () => {
+    const { ok, job, stop } = await begin(open)
+    await job('mkdir d.signal; for name in downloaded copied rewritten; do echo 1 > d.signal/$name; done; echo 1 > plain')
+    await ok('logs . --follow --download d.signal/downloaded --download plain --download-to ../one')
+    await ok('cp .:d.signal/copied .:d.signal/rewritten ../two/')
+    await job('cd d.signal; cp -p rewritten times; echo 2 > rewritten; touch -r times rewritten; rm times')
+    expect(await stop()).toEqual(['changed/d.signal/rewritten:2'])
+  })
+
+  it('"stop ." sends no ignored file above the limit, and its advice loses none', slow, async () => {
+    const { cli, ok, job, id, root, stop } = await begin(open, 'syncLimit: 10kB\\n')
+    await job('mkdir big.signal; seq 10000 > big.signal/model; echo 1 > small.signal; echo 2 > plain')
+    const { status, err } = await cli('stop .')
+    expect([status, err]).toEqual([2, expect.stringMatching(/lacks: plain\..*\n.*nothing was stopped.*largest are big.signal \(48.9 kB\)/)])
+    const [copy, ...others] = advised(err)
+    expect(others).toEqual(['stop .', `stop ${await id()}`])
+    await ok(copy.replace(/\S+$/, '../rescued/'))
+    expect([sh(root, 'tail -n 1 rescued/big.signal/model'), await stop()]).toEqual(['10000\n', ['changed/small.signal:1']])
+  })
+
+  it('"stop ." copies an ignored file that keeps changing', slow, async () => {
+    const { ok, job, stop } = await begin(open, 'jobs: {dev: {run: "while echo line >> log.signal; do sleep 0.01; done", watch: true}}\\n')
+    await job('true')
+    await ok('run --detach --job dev')
+    await ok(`run --no-sync -- ${waitFor('log')}`)
+    expect(new Set(await stop())).toEqual(new Set(['changed/log.signal:line']))
+  })
+
+  it('"stop ." copies the files of a job in a box that was never synced', slow, async () => {
+    const { ok, stop } = await begin(open)
+    await ok('run --no-sync -- echo earlier > earlier')
+    await ok('run --no-sync --detach -- echo made > made')
+    await ok('logs . --follow')
+    expect(await stop()).toEqual(['changed/made:made'])
+  })
+
+  it('"logs" says that the output is lost, and not that there was no command', slow, async () => {
+    const { cli, ok, job, id } = await begin(open)
+    await ok('run -- true')
+    expect(await cli('logs .')).toMatchObject({ status: 4, err: expect.stringContaining('has no detached command') })
+    await job('echo output')
+    await ok(`run -- rm -rf ${['/tmp/.leasehold-', '/var/tmp/.leasehold-', '/.leasehold-guard/tmp/'].join(`${await id()} `)}${await id()}`)
+    expect(await cli('logs .')).toMatchObject({ status: 1, err: expect.stringContaining('is lost') })
   })
 
   it('"stop ." copies the file of a killed job, although a run and a server have followed', slow, async () => {
@@ -174,6 +241,34 @@ const playsDays = (open, inNewBox = 'test ! -e data.signal') => {
 }
 
 const playsOnDocker = (open) => {
+  it('"stop ." names an ignored folder of another user, and refuses only for one of its own', slow, async () => {
+    const { cli, ok, job, json, docker } = await begin(open, 'user: 1000\\n')
+    await job('mkdir -p out.signal/own; echo 1 > out.signal/own/result; chmod 0 out.signal/own')
+    await docker('exec', '--user', '0', (await json('status .')).cloudID, 'mkdir', '-m', '700', 'out.signal/database')
+    expect(await cli('stop .')).toMatchObject({ status: 2, err: expect.stringContaining('out.signal/own') })
+    await ok('run -- chmod 700 out.signal/own')
+    expect((await ok('stop .')).err).toMatch(/another user can read: out.signal\/database\n.*lacks: out.signal\/own\/result\./)
+  })
+
+  it('"stop ." copies what a job wrote during an install', slow, async () => {
+    const install = `install: {run: "if grep -q edited code; then touch go.signal; ${waitFor('made')}; fi", files: [code]}\\n`
+    const { ok, home, stop } = await begin(open, install)
+    await ok(`run --detach -- ${waitFor('go')}; echo made > made.signal`)
+    home('echo edited > code')
+    await ok('run -- true')
+    await ok('logs . --follow')
+    expect(await stop()).toEqual(['changed/made.signal:made'])
+  })
+
+  it('"stop ." skips what was downloaded from a stopped box', slow, async () => {
+    const { ok, job, reboot, stop } = await begin(open)
+    await job('echo 1 | tee a.signal b.signal c.signal')
+    await reboot()
+    await ok('logs . --follow --download a.signal --download-to ../saved')
+    await ok('cp .:b.signal ../saved')
+    expect(await stop()).toEqual(['changed/c.signal:1'])
+  })
+
   it('"stop ." starts a box that a reboot has stopped', slow, async () => {
     const { job, reboot, stop } = await begin(open)
     await job('echo new > code')
@@ -186,6 +281,22 @@ describe.each(rowsOfTier(modes))('in %s mode', (mode) => {
   withDocker('a job in a Docker box', () => {
     playsDays(() => openWorkTree(mode))
     playsOnDocker(() => openWorkTree(mode))
+
+    it.runIf(mode === 'coordinator')('a failed download keeps its box until the TTL, until cp has fetched its file', slow, async () => {
+      const { cli, ok, json, root, pass } = await begin(() => openWorkTree(mode), 'ttl: 12h\\n')
+      const idleAfter = async (flags, variables) => {
+        await cli(`run ${flags} -- echo 1 > result`, 'a', variables)
+        return (await json('status .')).idleTimeoutSeconds
+      }
+      sh(root, 'mkdir -p blocked/result/folder')
+      expect(await idleAfter('--download result --download-to ../fine')).toBe(1800)
+      expect(await idleAfter('--download mistyped --download-to ../fine')).toBe(1800)
+      expect(await idleAfter('--download result --download mistyped --download-to ../blocked')).toBeGreaterThanOrEqual(43_200)
+      await pass(60)
+      await ok('cp .:result ../fine')
+      expect((await json('status .')).idleTimeoutSeconds).toBe(1800)
+      expect(await idleAfter('--reuse . --download result --download-to ../blocked', { CI: 'true' })).toBe(1800)
+    })
 
     it.runIf(mode === 'direct')('"stop ." starts a box that has expired', slow, async () => {
       const { job, pass, stop } = await begin(() => openWorkTree(mode))
@@ -200,7 +311,7 @@ describe.each(rowsOfTier(modes))('in %s mode', (mode) => {
         git checkout -qb other; echo made >> .gitignore; git commit -qam other; git checkout -q main`)
       await job('echo made | tee made x.signal')
       home('git checkout -q other')
-      expect(await stop()).toEqual(['changed/made:made'])
+      expect(await stop()).toEqual(['changed/made:made', 'changed/x.signal:made'])
     })
   })
 })
@@ -212,7 +323,7 @@ describe.runIf(hasSshd && tier === 'release')('a job in an SSH box', () => {
     onTestFinished(async () => {
       const leases = await json('list', '--all')
       await world.close()
-      for (const { id } of leases) removeFolder(`/tmp/.leasehold-${id}`)
+      for (const { id } of leases) removeJobFolders(id)
     })
     sh(root, `git init -qb main a; cd a; echo sent > code; printf 'sync: true\\nreuse: true\\n' > .leasehold.yml`)
     const cli = (line, from = 'a', env = {}) => {

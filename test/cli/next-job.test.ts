@@ -26,7 +26,8 @@ const ends = () => until(() => existsSync(`/tmp/.leasehold-${lease.id}/status`),
 it.each([
   ['no client has read', false, {}, 'first\n'],
   ['a client has read', true, {}, ''],
-  ['the caller replaces', false, { replace: true }, ''],
+  ['the caller replaces', false, { replace: true }, 'first\n'],
+  ['the caller replaces after it was read', true, { replace: true }, ''],
 ])('the library saves only unread output: %s', async (_state, isRead, options, expected) => {
   const box = runner.library()
   await box.startDetached('echo first; exit 3')
@@ -35,6 +36,39 @@ it.each([
   await box.startDetached('true', options)
   await ends()
   expect([saved(), box.lines.some((line) => line.includes('exited with status 3'))]).toEqual([expected, expected !== ''])
+})
+
+it.each([
+  ['job', {}, 'first\n'],
+  ['server', { server: true }, ''],
+])('a replacement saves the output of a running job, and not that of a server: %s', async (_role, options, expected) => {
+  const box = runner.library()
+  await box.startDetached(`echo first; touch ${root}/up; exec sleep 600`, options)
+  await until(() => existsSync(`${root}/up`), 'the command runs')
+  await box.startDetached('true', { replace: true })
+  await ends()
+  expect(saved()).toBe(expected)
+})
+
+it('a replacement starts although the output cannot be saved', async () => {
+  const box = runner.library()
+  await box.startDetached('echo first')
+  await ends()
+  sh(root, 'mkdir -p home.data; touch home.data/replaced')
+  await box.startDetached('echo second', { replace: true })
+  await ends()
+  expect([(await box.logs()).output, box.lines]).toEqual(['second\n', [expect.stringContaining('could not be saved')]])
+})
+
+it.each([
+  ['a reboot has emptied /tmp', 'rm -rf /tmp/$job'],
+  ['version 0.11 has stored them in /tmp', 'rm /tmp/$job; mv /var/tmp/$job /tmp'],
+])("finds a job's output and status after %s", async (_event, script) => {
+  const box = runner.library()
+  await box.startDetached('echo result; exit 3')
+  await ends()
+  sh(root, `job=.leasehold-${lease.id}; ${script}`)
+  expect(await box.logs()).toEqual({ state: 'ended', exitCode: 3, output: 'result\n' })
 })
 
 it('saves the output of a job that ends just before the next one starts', async () => {

@@ -1,5 +1,6 @@
 /** `run` without a coordinator, on fake clouds. The command runs on this machine in place of the box. */
 import { spawn } from 'node:child_process'
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { expect, it, onTestFinished, vi } from 'vitest'
@@ -35,6 +36,24 @@ it('says until when an unguarded box has its results, and writes its labels twic
   cloud.calls.length = 0
   expect((await run('run --id box -- true')).status).toBe(0)
   expect(cloud.calls.filter(({ method }) => method === 'PUT').map(({ body }) => body.labels.state)).toEqual(['running', 'ready'])
+})
+
+it("moves a machine's expiry to its TTL after a failed download, but not for a mistyped path or a chosen idle timeout", async () => {
+  const cloud = await startHetzner()
+  onTestFinished(() => cloud.stop())
+  const run = world(cloud.env)
+  await run(addBackend('hetzner', cloud.settings))
+  const blocked = join(run.data, 'blocked')
+  mkdirSync(join(blocked, 'result/folder'), { recursive: true })
+  const hoursLeft = async (slug, flags) => {
+    const { status } = await run(`run --provider hetzner --slug ${slug} --ttl 12h ${flags} --download-to ${blocked} -- touch result`)
+    expect(status).toBe(125)
+    const { labels } = cloud.calls.findLast(({ method }) => method === 'PUT').body
+    return Math.round((labels.expires_at - labels.created_at) / 1800) / 2
+  }
+  expect(await hoursLeft('failed', '--download result')).toBe(12)
+  expect(await hoursLeft('mistyped', '--download reslut')).toBe(0.5)
+  expect(await hoursLeft('chosen', '--download result --idle 30m')).toBe(0.5)
 })
 
 it('names the TTL when logs cannot enter an expired machine whose deletion is unfinished', async () => {

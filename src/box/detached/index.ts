@@ -33,14 +33,20 @@ export interface DetachedCommand {
   signal: AbortSignal
 }
 
+/** Where the command's folder outlasts a reboot, which may empty /tmp. Empty if the box has no such place. */
+const lastingPlaceOf = ({ access, lease }: Pick<Connection, 'access' | 'lease'>): string => {
+  if (access.kind === 'docker') return `${outputFolder}/${lease.id}`
+  return access.kind === 'ssh' ? `/var/tmp/.leasehold-${lease.id}` : ''
+}
+
 /**
  * The arguments of `locate.sh`. All are outside the working folder, which the command may clean. A process box shares /tmp with the host,
- * so it uses its own folder. The third is on a Docker box's volume, and empty for other boxes.
+ * so it uses its own folder.
  */
 export const placesOf = ({ access, lease }: Pick<Connection, 'access' | 'lease'>): string[] => {
   const own = isProcessBox(access) ? `${access.folder}/home` : null
   const places = [own ?? '/tmp', own ?? '/dev/shm'].map((folder) => `${folder}/.leasehold-${lease.id}`)
-  return [...places, access.kind === 'docker' ? `${outputFolder}/${lease.id}` : '']
+  return [...places, lastingPlaceOf({ access, lease })]
 }
 
 export const throwIfNoProgram = (status: number, why: string): void => {

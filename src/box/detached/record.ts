@@ -16,6 +16,9 @@ const showsJob = (note: DetachedNote | null): boolean => note !== null && (note.
 /** Whether this data folder has ever started a detached command other than a server in the box. */
 export const hasHadJob = (context: BoxContext, lease: LeaseView): boolean => showsJob(recordOf(context, lease).read())
 
+/** Empty if this data folder has started none. */
+export const lastCommandID = (context: BoxContext, lease: LeaseView): string => recordOf(context, lease).read()?.id ?? ''
+
 /** Records the command before `start` runs it, because the client may die or lose its connection after the command has started. */
 export const recordingStart = async (
   context: BoxContext,

@@ -59,6 +59,15 @@ const protectUnread = async (context: BoxContext, connection: Connection, comman
   })
 }
 
+/** `--replace` refuses nothing, so a failure is only a warning. */
+const saveReplaced = async (context: BoxContext, connection: Connection, { signal }: NextCommand, previous: Detached): Promise<void> => {
+  if (previous.isServer || !isUnread(context, connection.lease, previous)) return
+  await saveOutput(context, connection, signal).catch((error: unknown) => {
+    signal.throwIfAborted()
+    context.reporter.warn(`the unread output of ${previous.job ?? previous.program} could not be saved: ${messageOf(error)}`)
+  })
+}
+
 /** Also records how the previous command ended. @returns `replaces`, for the start */
 const settlePrevious = async (context: BoxContext, connection: Connection, command: NextCommand): Promise<string> => {
   const { signal, ifRunning } = command
@@ -71,6 +80,7 @@ const settlePrevious = async (context: BoxContext, connection: Connection, comma
   })
   const ended = previous?.isRunning === false ? previous : null
   if (ifRunning === 'fail' && ended) await protectUnread(context, connection, command, ended)
+  if (ifRunning === 'replace' && previous) await saveReplaced(context, connection, command, previous)
   await recordEnd(context, connection, ended, signal)
   if (ifRunning === 'replace' || previous === undefined) return 'any'
   return ended?.id ?? 'none'

@@ -18,6 +18,7 @@ export const unwritableStatus = 73
  * Arguments: the places, the lines for `about` and `purpose`, `setsid` or `stay`, `synced` or `unsynced`, the id of the command that may be
  * replaced or `any`, and the command. Stdin reaches the command through a pipe, never a file.
  * The previous command's processes get a second to end. Its output writer may add a file during the deletion, which is then repeated.
+ * Version 0.11 finds an SSH box's command through a link in /tmp, and so starts no second one beside it.
  * A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
  */
 export const startScript = `${locate}
@@ -37,6 +38,9 @@ true
 ) || exit ${busyStatus}
 [ "$_lh_replaced" = any ] || [ ! -s "$_lh_job/about" ] || { read -r _lh_id _lh_name < "$_lh_job/about"; [ "$_lh_id" = "$_lh_replaced" ]; } || exit ${busyStatus}
 [ "$_lh_tree" = unsynced ] && _lh_find_uncollected || _lh_name=''
+if _lh_find_first_job && [ "$_lh_began" = "$_lh_job/began" ]; then
+  { [ -n "$_lh_stored" ] && mv "$_lh_began" "$_lh_stored.first" 2> /dev/null; } || mv "$_lh_began" "$_lh_place.first" || exit ${unwritableStatus}
+fi
 _lh_delete_job() { rm -rf \${_lh_stored:+"$_lh_stored"} "$_lh_place"; }
 _lh_make_job() {
   _lh_job=$_lh_stored
@@ -49,6 +53,7 @@ _lh_make_job() {
     { [ -z "$_lh_name" ] || echo "$_lh_name" | cat > uncollected; } &&
     printf '%s\\n' "$_lh_purpose" | cat > purpose && echo "$_lh_about" | cat > about
 ) || { _lh_delete_job; exit ${unwritableStatus}; }
+[ "$_lh_job" != "/var$_lh_place" ] || ln -s "$_lh_job" "$_lh_place" 2> /dev/null
 set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$@"
 ! env --default-signal=INT,QUIT true 2> /dev/null || set -- env --default-signal=INT,QUIT "$@"
 [ "$_lh_session" = stay ] || ! command -v setsid > /dev/null || set -- setsid "$@"
@@ -78,8 +83,7 @@ notes=-
 [ ! -e dropped ] || notes=dropped
 [ ! -e replaced ] || notes=$notes,replaced
 [ ! -e reported ] || notes=$notes,reported
-{ read -r purpose < purpose; } 2> /dev/null
-case $purpose in '{"role":"server"'*) notes=$notes,server ;; esac
+! _lh_is_server || notes=$notes,server
 [ -z "$_lh_pid" ] || [ "$_lh_then" = "$_lh_boot" ] || notes=$notes,restarted
 [ ! -s status ] || state="ended $(cat status)"
 [ "$state" != 'running 0 0' ] && ! job_keeps_running || notes=$notes,running

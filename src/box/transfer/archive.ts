@@ -93,6 +93,13 @@ export const hashOf = (source: string): string | null => {
 export const hashContent = (mode: number | 'link', content: Buffer): string =>
   `${mode === 'link' ? mode : mode.toString(8)}:${createHash('sha1').update(content).digest('base64')}`
 
+/** Like `hashContent`, for a regular file of any size. */
+export const hashStream = async (mode: number, content: AsyncIterable<Buffer>): Promise<string> => {
+  const hash = createHash('sha1')
+  for await (const chunk of content) hash.update(chunk)
+  return `${mode.toString(8)}:${hash.digest('base64')}`
+}
+
 /** Joins small chunks, because each write to a compressor is a round trip to another thread. */
 export function* batched(chunks: Iterable<Buffer>): Generator<Buffer> {
   let [batch, bytes] = [[] as Buffer[], 0]

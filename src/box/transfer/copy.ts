@@ -8,6 +8,7 @@ import { pipeline, Readable } from 'node:stream'
 import { counted, someOf } from '../../lib/counted.ts'
 import { hex } from '../../lib/ids.ts'
 import { makeFolder } from '../../lib/make-folder.ts'
+import type { Stamp } from '../../model/repo/job-files.ts'
 import { BoxError } from '../errors.ts'
 import { runScript, type Shell } from '../script.ts'
 import { protectDestination, type Protection } from '../tree/protect.ts'
@@ -18,8 +19,8 @@ import { mergeFunctions, staged } from './merge.ts'
 import { type Transferred } from './report.ts'
 import { fileMode, withStage } from './stage.ts'
 
-/** `isWhole` is false if a file changed while it was read. */
-export type Copied = Transferred & { files: number; isWhole?: boolean }
+/** `isWhole` is false if a file changed while it was read. `stamps`: of the files that left the box, by their absolute path there. */
+export type Copied = Transferred & { files: number; isWhole?: boolean; stamps?: [string, Stamp][] }
 
 export interface Copy {
   box: Shell
@@ -171,12 +172,13 @@ export const copyOut = async ({ box, sharesFiles, intoFolder, protection }: Copy
   const target = goesInside ? join(destination, isPattern ? '.' : name) : destination
   if (sharesFiles && isSame(join(parent.path, isPattern ? '.' : name), target)) return alreadyThere(source)
   const fetchInto = async (folder: string): Promise<Copied> => {
-    const { files, missing, warnings, hasMatch, isWhole } = await download({ ...box, folder: parent.path }, [name], folder, {
+    const { files, missing, warnings, hasMatch, isWhole, stamps } = await download({ ...box, folder: parent.path }, [name], folder, {
       caller: 'cp',
       protection: folder === destination ? protection : undefined,
     })
     if (missing.length > 0) throw new BoxError(hasMatch ? 'transfer_failed' : 'file_not_found', [...missing, ...warnings].join('; '))
-    return { files, summary: `copied ${counted(files, 'file')} to ${target}`, warnings, isWhole }
+    const inBox = stamps.map(([path, stamp]): [string, Stamp] => [posix.join(parent.path, path), stamp])
+    return { files, summary: `copied ${counted(files, 'file')} to ${target}`, warnings, isWhole, stamps: inBox }
   }
   const real = isPattern || name === '.' ? target : throughLink(target)
   if (goesInside && real === target) return fetchInto(destination)
@@ -189,7 +191,7 @@ export const copyOut = async ({ box, sharesFiles, intoFolder, protection }: Copy
     if (mode !== null && statSync(whole).isFile()) {
       const delivery = { stage, folder: dirname(real), files: new Set([path]), folders: new Set<string>(), links: new Set<string>() }
       copied.warnings.push(...(await protectDestination({ ...delivery, requested: [{ request: path, path }] }, protection)))
-      if (delivery.files.size === 0) return { ...copied, files: 0, summary: `copied 0 files to ${target}`, isWhole: false }
+      if (delivery.files.size === 0) return { ...copied, files: 0, summary: `copied 0 files to ${target}`, isWhole: false, stamps: [] }
       chmodSync(whole, mode)
     }
     renameSync(whole, real)

@@ -4,6 +4,7 @@ import { join, posix } from 'node:path'
 import type { EntryData } from 'tar'
 import { counted, someOf } from '../../lib/counted.ts'
 import { makeFolder } from '../../lib/make-folder.ts'
+import { type Stamp, stampOf } from '../../model/repo/job-files.ts'
 import { isCovered } from '../../model/repo/sync.ts'
 import { checkDestination, confinedAdvice, isInGitFolder, isInWorkTree, type Confinement } from './confine.ts'
 import { findOnBox, type Found, packOnBox } from './download-steps.ts'
@@ -42,6 +43,8 @@ const checked = (found: readonly Found[], requests: readonly string[]): Found[] 
 
 interface Saved {
   files: Set<string>
+  /** Of each file that has arrived, even if it was not delivered. */
+  stamps: Map<string, Stamp>
   folders: Set<string>
   /** The reason for each path that was not saved, or not whole. */
   skipped: Map<string, string>
@@ -63,7 +66,7 @@ const extractInto = async (
     return path !== null && isCovered(path, tops) ? path : null
   }
   const namesState = [...tops].some(isInState)
-  const choose = ({ path: name, type, linkpath = '' }: EntryData): Unpacked | null => {
+  const choose = ({ path: name, type, linkpath = '', size = 0, mtime }: EntryData): Unpacked | null => {
     const path = wanted(name)
     if (path === null) throw new Error(`the box sent ${name}, which was not requested`)
     if (isStaged(path) || (isInState(path) && !namesState)) return null
@@ -79,6 +82,7 @@ const extractInto = async (
     const target = type === 'Link' ? (wanted(linkpath) ?? '') : ''
     if (type === 'File' || files.has(target)) {
       files.add(path)
+      saved.stamps.set(path, saved.stamps.get(target) ?? stampOf(size, Number(mtime)))
       return type === 'File' ? { kind: 'file', path } : { kind: 'hard-link', path, target }
     }
     // A hard link that is left refers to a symbolic link or a special file.
@@ -118,16 +122,20 @@ export const download = async (
     sharesFiles = false,
     confinement,
     protection,
+    onAbsent,
   }: {
     caller?: '--download' | 'cp'
     sharesFiles?: boolean
     confinement?: Confinement | undefined
     protection?: Protection | undefined
+    /** Gets `absent` early, so that the caller has it even if the transfer fails. */
+    onAbsent?: (requests: string[]) => void
   } = {},
 ): Promise<
   Transferred & {
     files: number
     paths: string[]
+    stamps: [string, Stamp][]
     missing: string[]
     unsaved: string[]
     absent: string[]
@@ -137,13 +145,22 @@ export const download = async (
 > => {
   const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
   const requested = checked(found, requests)
+  const absent = requests.filter((request) => !requested.some((one) => one.request === request))
+  onAbsent?.(absent)
   const warnings = new Set<string>()
   const followed = new Set<string>()
   const protect: Saved['protect'] = async (staged) => {
     if (!protection) return
     for (const text of await protectDestination({ ...staged, folder, requested, links: followed }, protection)) warnings.add(text)
   }
-  const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map(), checkName: nameChecker(folder), protect }
+  const saved: Saved = {
+    files: new Set(),
+    stamps: new Map(),
+    folders: new Set(),
+    skipped: new Map(),
+    checkName: nameChecker(folder),
+    protect,
+  }
   const fail = (error: unknown): never => {
     throw protection ? afterChanges(error, [...saved.files], warnings) : error
   }
@@ -201,12 +218,13 @@ export const download = async (
   return {
     files: saved.files.size,
     paths: [...saved.files],
+    stamps: [...saved.stamps].filter(([path]) => saved.files.has(path)),
     summary: `downloaded ${counted(saved.files.size, 'file')} to ${folder}${inPlace.size === 0 ? '' : `; ${counted(inPlace.size, 'path is', 'paths are')} already there`}`,
     warnings: [...warnings],
     missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),
     isWhole: !wasChanging,
     hasMatch: requested.length > 0,
-    absent: requests.filter((request) => !requested.some((one) => one.request === request)),
+    absent,
     unsaved: requests.filter((request) => whyMissing(request, requested, saved).length > 0),
   }
 }

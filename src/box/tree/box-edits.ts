@@ -27,23 +27,17 @@ export interface BoxEdits {
 
 const isGitFile = (path: string): boolean => path.startsWith('.git/')
 
-/** Hashes the box's files that have the size of the sent or the local one. A file of another size is an edit, and need not be read. */
-export const hashPossibleEquals = async (
-  session: SyncSession,
-  tree: WorkTree,
-  { sent }: SyncRecord,
-  files: readonly [string, Signature][],
-): Promise<Map<string, string>> => {
+/** The box's files that have the size of the sent or the local one. A file of another size is an edit, and need not be read. */
+export const possibleEquals = (tree: WorkTree, sent: SyncRecord['sent'], files: readonly [string, Signature][]): [string, Signature][] => {
   const sizesOf = (path: string): unknown[] => [tree.files.get(path)?.size, sizeOf(sent.get(path)?.signature ?? '')]
-  const sameSize = files.filter(([path, signature]) => sizesOf(path).includes(sizeOf(signature)))
-  return (await readFiles(session, sameSize)).hashes
+  return files.filter(([path, signature]) => sizesOf(path).includes(sizeOf(signature)))
 }
 
 export const findBoxEdits = async (session: SyncSession, tree: WorkTree, record: SyncRecord, steps: SyncSteps): Promise<BoxEdits> => {
   const { sent, savedCommits } = record
   const existing = [...steps.replaced].filter((entry): entry is [string, Signature] => entry[1] !== null)
   const suspects = existing.filter(([path, signature]) => !isGitFile(path) && signature !== sent.get(path)?.signature)
-  const hashes = await hashPossibleEquals(session, tree, record, suspects)
+  const { hashes } = await readFiles(session, possibleEquals(tree, sent, suspects))
   const isEdited = (path: string): boolean => {
     const local = tree.files.has(path) ? hashOf(sourceOf(tree, path)) : null
     return ['box', 'both'].includes(compareFile({ sent: sent.get(path)?.hash ?? null, box: hashes.get(path) ?? '', local }))

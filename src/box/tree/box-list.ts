@@ -17,6 +17,9 @@ export const historyFile = `${stateFolder}/history`
 /** Whether the path is in one of the hidden folders that Leasehold keeps in a box. */
 export const isOwnPath = (path: string): boolean => /(^|\/)\.leasehold-(tree|install|moved-\w+|(sync|copy)\.\w+)(\/|$)/.test(path)
 
+/** Whether the path is among the files that a sync moved aside, because their folder became a file. */
+export const isMovedPath = (path: string): boolean => path.startsWith('.leasehold-moved-')
+
 /** Parses the output of `stat`. Paths outside the working folder are dropped. */
 export const parseStat = (text: string): Map<string, Signature> => {
   const found = new Map<string, Signature>()

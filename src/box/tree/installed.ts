@@ -1,14 +1,14 @@
 /** Records what an install has changed, so that later syncs leave it and `--sync-back` does not take it for an edit. */
 import { isSameFile } from '../../model/repo/compare.ts'
+import { boxTimeMs, type Period } from '../../model/repo/job-files.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { runScript, type Shell } from '../script.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { addInstall } from './baseline.ts'
-import { parseStat } from './box-list.ts'
-import { listTree, readFiles } from './read-box.ts'
+import { listTree, readChangeTimes, readFiles } from './read-box.ts'
 import { type SyncRecord, writeRecord } from './record.ts'
-import type { SyncSession } from './session.ts'
+import type { BoxFacts, SyncSession } from './session.ts'
 import type { Synced } from './sync.ts'
 import { inTurn, type Pairing } from './turn.ts'
 import { readList, recordChanges } from './update.ts'
@@ -21,16 +21,30 @@ const findInstalledFiles = async (session: SyncSession, tree: WorkTree, record: 
   const { files } = await listTree(session, tree, record.sent)
   const unsent = [...files].filter(([path]) => !record.sent.has(path))
   if (unsent.length === 0) return []
-  const { output } = await session.query('ctimes', [startMarker, ...unsent.map(([path]) => path)])
-  const times = parseStat(output.toString())
+  const times = await readChangeTimes(session, [startMarker, ...unsent.map(([path]) => path)])
   const startedAt = times.get(startMarker)
   const earlier = new Map(record.installedFiles)
   const isNew = (path: string): boolean => startedAt !== undefined && (times.get(path) ?? '') >= startedAt
   return unsent.filter(([path, signature]) => isNew(path) || earlier.get(path) === signature)
 }
 
+/** `install.sh` writes it after the command has succeeded. */
+const endMarker = '.leasehold-install/pending'
+
+/** When the install ran, so that `stop .` does not take its ignored files for a job's. Empty if a job may have written files meanwhile. */
+const readPeriod = async (session: SyncSession, { job: before }: BoxFacts): Promise<Period[]> => {
+  const { job: after } = await session.facts
+  const wasJobRunning = before?.state === 'running' && before.purpose?.role !== 'server'
+  if (before === undefined || wasJobRunning || after?.id !== before.id) return []
+  const times = await readChangeTimes(session, [startMarker, endMarker])
+  const fromMs = boxTimeMs(times.get(startMarker))
+  const toMs = boxTimeMs(times.get(endMarker))
+  return fromMs <= toMs ? [[fromMs, toMs]] : []
+}
+
 /** Advances the record and the baseline of the sync before the install. */
-export const recordInstall = async (shell: Shell, pairing: Pairing, { tree, record: base, returning }: Synced): Promise<void> => {
+export const recordInstall = async (shell: Shell, pairing: Pairing, synced: Synced): Promise<void> => {
+  const { tree, record: base, returning } = synced
   await inTurn(shell, pairing, undefined, async (session, record) => {
     const listed = await readList(session, record)
     const onBox = new Map<string, Signature | null>()
@@ -54,6 +68,7 @@ export const recordInstall = async (shell: Shell, pairing: Pairing, { tree, reco
     }
     if (returning) await addInstall(session, tree, returning.baseline)
     record.installedFiles = await findInstalledFiles(session, tree, record)
+    record.installs = [...(record.installs ?? []), ...(await readPeriod(session, await synced.session.facts))]
     await recordChanges(session, record, listed, rows)
     rows.forEach((row, path) => base.sent.set(path, row))
     writeRecord(pairing.record, record)

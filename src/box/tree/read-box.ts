@@ -20,7 +20,8 @@ import { isOwnPath, parseStat } from './box-list.ts'
 import { excludedBy, ignoredIn, ignoredInBox, isIgnorePath, newlyIgnored, type RuleChange } from './ignore.ts'
 import type { SyncSession } from './session.ts'
 
-const batchBytes = 16e6
+/** About how much of the box's files is read into memory at once. */
+export const batchBytes = 16e6
 
 /** The content of a link is its target. */
 export type OnFile = (path: string, content: Buffer, mode: number | 'link') => void
@@ -104,6 +105,10 @@ export const readLatest = async (
   }
   return { ...result, unread: unread() }
 }
+
+/** A file that has vanished has no time. */
+export const readChangeTimes = async (session: SyncSession, paths: readonly string[]): Promise<Map<string, string>> =>
+  paths.length === 0 ? new Map() : parseStat((await session.query('ctimes', paths)).output.toString())
 
 /** A file that vanishes fails a listing, so that is retried. */
 export const listFolders = async (

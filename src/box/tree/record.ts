@@ -9,6 +9,7 @@ import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
 import { makeFolder } from '../../lib/make-folder.ts'
+import type { Period } from '../../model/repo/job-files.ts'
 import type { Head, Replacement, Unlisted } from '../../model/repo/return-check.ts'
 import type { SyncEvent } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
@@ -42,6 +43,8 @@ export interface SyncRecord {
   /** The unsent files that an install wrote, and the size of those that `cp` put there. */
   installedFiles: [string, Signature][]
   copiedFiles: [string, number][]
+  /** When installs ran that came after a detached command, and beside no job. Versions up to 0.11 did not record them. */
+  installs?: Period[]
   /** Commits of the box that have been saved on this machine. */
   savedCommits: string[]
   /** The last check found no copy of the project in the image. */

@@ -1,82 +1,102 @@
-/** Before a box is deleted, copies its unignored files that differ from both the last sync and the checkout. */
+/** Before a box is deleted, copies the files that only it has. */
 import { someOf } from '../../lib/counted.ts'
-import { compareFile } from '../../model/repo/compare.ts'
-import { isLink, isRegular, type Sent, type Signature, sizeOf } from '../../model/repo/sync.ts'
+import { cacheLabels, largestShares, sharesOverLimit, totalBytes } from '../../model/repo/job-files.ts'
+import { type Signature, sizeOf } from '../../model/repo/sync.ts'
+import { filesOverLimit } from '../../model/repo/watch.ts'
 import { keptUntil, newBackupFolder } from '../../store/rescued.ts'
+import { readSaves } from '../../store/saves.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
-import { isInGitFolder } from '../transfer/confine.ts'
-import { readWorkTree, type WorkTree } from '../transfer/work-tree.ts'
-import { hashPossibleEquals } from './box-edits.ts'
-import { localHash } from './changes.ts'
-import { readHead, relationTo } from './head.ts'
-import { findHiddenEdits } from './hidden-edits.ts'
-import { ignoreRulesOf, isIgnorePath, type RuleChange } from './ignore.ts'
-import { pairingOf } from './pairing.ts'
-import { type BoxTree, listTree, readFiles } from './read-box.ts'
+import { lastCommandID } from '../detached/record.ts'
+import { beginSave } from '../saves.ts'
+import { byteSize, readWorkTree } from '../transfer/work-tree.ts'
+import { findSyncedWork, findUnsyncedWork, withoutSaved, type Work } from './find-work.ts'
+import { hasSynced, pairingOf } from './pairing.ts'
 import { saveNewCommits } from './save-commits.ts'
-import { saveDeletions, saveFiles } from './save-files.ts'
+import { saveDeletions } from './save-files.ts'
+import { streamFiles } from './stream-files.ts'
 import { inTurn, type Turn } from './turn.ts'
-import { readList } from './update.ts'
 
 export interface SavedWork {
   /** Names the copy. Null if there is none. */
   text: string | null
-  /** Why the copy is incomplete. */
-  problem: string | null
-  /** The size of all the files that need a copy. */
-  bytes: number
+  /** Why the copy is incomplete. Empty if it is not. */
+  problems: string[]
+  /** The size of all unignored files that need a copy, if one of them has none. `--sync-back` can fetch these. */
+  bytesToFetch: number | null
+  /** The ignored files and folders that must be copied before the box can be deleted. */
+  pathsToCopy: string[]
 }
 
-type LastSync = Map<string, Sent>
+type Files = ReadonlyMap<string, Signature>
 
-/** In a box that branches share, another branch's ignore rules must not hide the files of the one that synced last. */
-const rulesOfLastBranch = async ({ session, record }: Turn, tree: WorkTree, sent: LastSync): Promise<RuleChange | undefined> => {
-  if (!record.head || (await relationTo(tree, record.head, await readHead(tree))) !== 'other') return undefined
-  const found = new Map<string, Signature>()
-  await session.list([...sent.keys()].filter(isIgnorePath), new Map(), found)
-  const files: [string, string][] = []
-  await readFiles(session, found, (path, content) => files.push([path, content.toString()]))
-  return { current: ignoreRulesOf(tree), earlier: [{ excludes: tree.excludes, files }] }
+const mostShares = 5
+
+const missingText = (missing: ReadonlyMap<string, string>): string[] =>
+  missing.size === 0 ? [] : [`no copy was saved of ${someOf(Array.from(missing, ([path, why]) => `${path} (${why})`))}`]
+
+const announce = (names: readonly string[], caches: readonly string[], folder: string): string => {
+  const sentences = [`the box had changes that your checkout lacks: ${someOf(names.toSorted())}`]
+  if (caches.length > 0) sentences.push(`Skipped as caches: ${cacheLabels(caches).join(', ')}`)
+  return [...sentences, `A copy is saved ${keptUntil()} in ${folder}`].join('. ')
 }
 
-/** Leaves out the files that are as the install left them. */
-const findEdited = async ({ session, record }: Turn, tree: WorkTree, sent: LastSync, box: BoxTree): Promise<Map<string, Signature>> => {
-  const hidden = await findHiddenEdits(session, sent, await session.list([], sent, new Map()))
-  const installed = new Map(record.installedFiles)
-  const isChanged = ([path, signature]: [string, Signature]): boolean =>
-    hidden.edited.has(path) || (signature !== sent.get(path)?.signature && signature !== installed.get(path))
-  const suspects = [...box.files, ...box.unreturnable].filter(([, one]) => isRegular(one) || isLink(one)).filter(isChanged)
-  const hashes = await hashPossibleEquals(session, tree, { ...record, sent }, suspects)
-  const differsFromBoth = ([path]: [string, Signature]): boolean => {
-    const box = hashes.get(path)
-    return !box || ['box', 'both'].includes(compareFile({ sent: sent.get(path)?.hash ?? null, box, local: localHash(tree.root, path) }))
+/** The smallest unignored files are copied first. The ignored ones are copied only if they all fit beside those. */
+const applyLimit = ({ edited, ignored, tops }: Work, limitBytes: number): SavedWork & { edited: Files; ignored: Files } => {
+  const sizes = Array.from(edited, ([path, signature]): [string, number] => [path, sizeOf(signature)])
+  const limit = `the limit of ${byteSize(limitBytes)}`
+  const tooLarge = new Map(filesOverLimit(sizes, limitBytes).map((path) => [path, `above ${limit}`]))
+  const fitting = new Map([...edited].filter(([path]) => !tooLarge.has(path)))
+  const shares = largestShares(ignored.files, tops)
+  const over = sharesOverLimit(shares, limitBytes - totalBytes(fitting))
+  const problems = missingText(tooLarge)
+  if (over.length > 0) {
+    const largest = shares.slice(0, mostShares).map(({ path, bytes }) => `${path} (${byteSize(bytes)})`)
+    const total = byteSize(totalBytes(ignored.files) + totalBytes(fitting))
+    problems.push(`with its ignored files the copy would have ${total}, which is above ${limit}. The largest are ${largest.join(', ')}`)
   }
-  return new Map(suspects.filter(differsFromBoth))
+  return {
+    text: null,
+    problems,
+    bytesToFetch: tooLarge.size === 0 ? null : totalBytes(edited),
+    pathsToCopy: over.map(({ path }) => path),
+    edited: fitting,
+    ignored: over.length === 0 ? ignored.files : new Map(),
+  }
 }
 
-const copyWork = async (turn: Turn, tree: WorkTree, limitBytes: number): Promise<SavedWork> => {
+const findWork = async (context: BoxContext, { lease }: Connection, turn: Turn): Promise<Work> => {
   const { session, record, pairing } = turn
-  const sent = (await readList(session, record)) ?? record.sent
-  const box = await listTree(session, tree, sent, { rules: await rulesOfLastBranch(turn, tree, sent) })
-  const edited = await findEdited(turn, tree, sent, box)
-  const isDeleted = (path: string): boolean =>
-    !box.files.has(path) && !isInGitFolder(path) && tree.files.has(path) && Boolean(sent.get(path)?.signature)
-  const deleted = box.hasKnownFolders ? [...sent.keys()].filter(isDeleted) : []
-  for (const text of await saveNewCommits(turn, tree, box.repositories, pairing.keeping)) pairing.warn(text)
-  const problem = box.problem === null ? null : `the box could not be listed: ${box.problem}`
-  if (edited.size + deleted.length === 0) return { text: null, problem, bytes: 0 }
+  const tree = hasSynced(context, lease) ? await readWorkTree(context, Infinity, record.excludes) : null
+  const work = tree ? await findSyncedWork(turn, tree) : await findUnsyncedWork(turn)
+  if (tree) for (const text of await saveNewCommits(turn, tree, work.repositories, pairing.keeping)) pairing.warn(text)
+  const saved = { saves: readSaves(context.claims.privateFiles(lease.id).folder), commandID: lastCommandID(context, lease) }
+  const edited = await withoutSaved(session, work.edited, saved)
+  const files = await withoutSaved(session, work.ignored.files, saved)
+  return { ...work, edited, ignored: { ...work.ignored, files } }
+}
 
-  const folder = newBackupFolder(pairing.keeping.backups)
-  if (deleted.length > 0) saveDeletions(folder, deleted)
-  const { missing, missingText } = await saveFiles(session, edited, folder, limitBytes)
-  const uncopied = new Set(missing)
-  const names = [...edited.keys()].filter((path) => !uncopied.has(path)).concat(deleted.map((path) => `${path} (deleted)`))
-  const text = `the box had changes that your checkout lacks: ${someOf(names.toSorted())}. A copy is saved ${keptUntil()} in ${folder}`
+const copyWork = async (context: BoxContext, connection: Connection, turn: Turn, limitBytes: number): Promise<SavedWork> => {
+  const work = await findWork(context, connection, turn)
+  const { caches, unreadable, problem } = work.ignored
+  if (unreadable.length > 0)
+    turn.pairing.warn(`no copy is saved of these ignored folders, which only another user can read: ${someOf(unreadable)}`)
+  const { edited, ignored, ...result } = applyLimit(work, limitBytes)
+  if (problem !== null) result.problems.push(`the box could not be listed: ${problem}`)
+  if (edited.size + ignored.size + work.deleted.length === 0) return result
+
+  const folder = newBackupFolder(turn.pairing.keeping.backups)
+  if (work.deleted.length > 0) saveDeletions(folder, work.deleted)
+  const noteSaved = await beginSave(context, connection, turn.shell.signal)
+  const ofEdited = await streamFiles(turn, edited, folder, 'retry')
+  const ofIgnored = await streamFiles(turn, ignored, folder, 'as-is')
+  noteSaved([...ofEdited.stamps, ...ofIgnored.stamps], folder)
+  const names = [...ofEdited.copied, ...ofIgnored.copied, ...work.deleted.map((path) => `${path} (deleted)`)]
   return {
-    text: names.length === 0 ? null : text,
-    problem: missing.length === 0 ? problem : `no copy was saved of ${missingText}`,
-    bytes: [...edited.values()].reduce((sum, signature) => sum + sizeOf(signature), 0),
+    text: names.length === 0 ? null : announce(names, caches, folder),
+    problems: [...result.problems, ...missingText(new Map([...ofEdited.missing, ...ofIgnored.missing]))],
+    bytesToFetch: ofEdited.missing.size === 0 ? result.bytesToFetch : totalBytes(work.edited),
+    pathsToCopy: [...result.pathsToCopy, ...ofIgnored.missing.keys()],
   }
 }
 
@@ -88,8 +108,7 @@ export const saveWork = (
   const pairing = pairingOf(context, connection)
   return connection.retrying(signal, (shell) =>
     inTurn(shell, pairing, undefined, async (session, record) => {
-      const tree = await readWorkTree(context, Infinity, record.excludes)
-      const saved = await copyWork({ shell, session, record, pairing }, tree, limitBytes)
+      const saved = await copyWork(context, connection, { shell, session, record, pairing }, limitBytes)
       await session.endTurn('end')
       return saved
     }),

@@ -4,10 +4,11 @@ import { decideProduced, isDetached, isSkippedFor, type ProducedAction, stepsWit
 import type { Signature } from '../../model/repo/sync.ts'
 import { hashOf } from '../transfer/archive.ts'
 import { sourceOf, type WorkTree } from '../transfer/work-tree.ts'
-import { hashPossibleEquals } from './box-edits.ts'
+import { possibleEquals } from './box-edits.ts'
 import { localHash } from './changes.ts'
 import type { BoxSurvey, Steps } from './plan.ts'
 import { findProduced, findWorkers } from './producers.ts'
+import { readFiles } from './read-box.ts'
 import type { Pairing, Turn } from './turn.ts'
 import { collectIfEnded, findUncollected, uncollectedText } from './uncollected.ts'
 
@@ -47,7 +48,7 @@ const classify = async (
   open: ReadonlyMap<string, unknown>,
 ): Promise<Record<ProducedAction, string[]>> => {
   const existing = files.filter((entry): entry is [string, Signature] => entry[1] !== null)
-  const hashes = await hashPossibleEquals(session, tree, record, existing)
+  const { hashes } = await readFiles(session, possibleEquals(tree, record.sent, existing))
   const paths: Record<ProducedAction, string[]> = { accept: [], sync: [], leave: [], conflict: [] }
   for (const [path, signature] of files) {
     const file = tree.files.get(path)

@@ -40,7 +40,11 @@ const requireUsable = async (handle: LeaseHandle, purpose: 'run' | 'inspect'): P
   throw new CliError(`lease ${id} (${slug}) has ended (state ${state})${failureError === null ? '' : `: ${failureError}`}${next}`)
 }
 
-export const noDetachedCommand = ({ id, slug }: LeaseView): never => {
+/** For a box that has no files of a detached command. */
+export const noDetachedCommand = ({ claims }: Pick<BoxContext, 'claims'>, { id, slug }: LeaseView): never => {
+  const why = 'the box has lost them, as when a reboot empties /tmp or a container is removed'
+  if (claims.resultFacts(id).detached !== 'none')
+    throw new CliError(`the output of the detached command in ${id} is lost, and so is its status: ${why}. ${copyAdvice(id)}`)
   const next = `start one with "leasehold run --id ${slug} --detach -- COMMAND"`
   throw new CliError(`lease ${id} (${slug}) has no detached command; ${next}`, exitCodes.notFound)
 }

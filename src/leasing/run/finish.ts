@@ -24,8 +24,8 @@ export interface RunResult extends CommandResult, Results {
 
 export const downloadLeftovers = (downloaded: Downloaded, wanted: readonly string[]): Omit<Leftovers, 'edits'> => {
   if (downloaded.state === 'saved' || downloaded.state === 'not-wanted') return { downloads: [] }
-  if (downloaded.state !== 'failed' || downloaded.missing.length === 0) return { downloads: wanted }
-  return { downloads: downloaded.missing, absent: downloaded.absent }
+  if (downloaded.state !== 'failed') return { downloads: wanted }
+  return { downloads: downloaded.missing.length === 0 ? wanted : downloaded.missing, absent: downloaded.absent }
 }
 
 const leftoversOf = ({ syncedBack, downloaded }: Results, wanted: readonly string[]): Leftovers => ({

@@ -1,8 +1,10 @@
 /** The step that brings a run's edits and downloads home. */
+import { posix } from 'node:path'
 import type { CommandResult } from '../../box/command.ts'
 import type { Connection } from '../../box/connection.ts'
 import type { BoxContext } from '../../box/context.ts'
 import { isGone } from '../../box/lease/get.ts'
+import { beginSave } from '../../box/saves.ts'
 import type { Shell } from '../../box/script.ts'
 import { download, hideFromGit } from '../../box/transfer/download.ts'
 import { reportTransfer } from '../../box/transfer/report.ts'
@@ -14,13 +16,14 @@ import { type ReturnOptions, syncBack } from '../../box/tree/return.ts'
 import { type CopiedBox, noteFetched } from '../../box/unsaved.ts'
 import { messageOf } from '../../client/errors.ts'
 import type { LeaseHandle } from '../handle.ts'
+import { outlastPauses } from '../outlast-pauses.ts'
 import type { DownloadOptions, RunOptions } from './options.ts'
 import { below, type Started } from './start.ts'
 
 export type Downloaded =
   | { state: 'saved' | 'not-wanted' }
   | { state: 'skipped'; why: 'box-gone' | 'command-running' }
-  /** `missing`: the requested paths of which nothing could be saved. `absent`: those of them that the box does not have. */
+  /** `missing`: the requested paths of which nothing could be saved. `absent`: the requested paths that the box does not have. */
   | { state: 'failed'; error: unknown; missing: string[]; absent: string[] }
 
 export type SyncedBack = (
@@ -74,11 +77,17 @@ export const downloadResults = async (
 ): Promise<Downloaded> => {
   const { reporter } = context
   const { box, subfolder, since } = source
+  let absent: string[] = []
+  const onAbsent = (found: string[]): void => {
+    absent = found
+  }
   try {
     const protection = isNewFolder ? undefined : protectionOf(context, box.lease)
-    const options = { sharesFiles: isProcessBox(box.access), confinement, protection }
+    const options = { sharesFiles: isProcessBox(box.access), confinement, protection, onAbsent }
+    const noteSaved = await beginSave(context, box)
     const downloading = source.withShell(paths, (shell) => download(shell, paths, to, options))
     const result = await reporter.during('download', downloading)
+    noteSaved(result.stamps.map(([path, stamp]) => [posix.join(subfolder, path), stamp]))
     if (since) result.warnings.push(...(await source.withShell(paths, (shell) => staleWarning(shell, result.paths, since))))
     if (result.files > 0 || result.missing.length === 0 || result.warnings.length > 0) reportTransfer(reporter, result)
     const excused = { fail: [] as string[], skip: paths, 'name-absent': result.absent }[ifMissing]
@@ -88,7 +97,7 @@ export const downloadResults = async (
     if (fetched.length === paths.length) return { state: 'saved' }
     return { state: 'failed', error: new Error(result.missing.join('; ')), missing: result.unsaved, absent: result.absent }
   } catch (error) {
-    return { state: 'failed', error, missing: [], absent: [] }
+    return { state: 'failed', error, missing: [], absent }
   } finally {
     if (isNewFolder) hideFromGit(to, (text) => reporter.warn(text))
   }
@@ -99,7 +108,7 @@ export const returnResults = async (
   connection: Connection,
   { tree, subfolder, since }: Started,
   end: CommandResult,
-  { sync, download: wanted, signal }: RunOptions,
+  { sync, download: wanted, renewal, signal }: RunOptions,
 ): Promise<Results> => {
   const none = { state: 'not-wanted' } as const
   const back = sync && tree?.returning ? { sync, signal, by: tree.returning.by, wasAlone: handle.origin !== 'attached' } : null
@@ -111,8 +120,15 @@ export const returnResults = async (
   // An interrupted run has no result to download, but its edits may be wanted.
   if ((end.endedBy === 'interrupt' || end.endedBy === 'abort') && end.status !== 0) return skip(none, 'the command was interrupted')
   if (isGone(end.lease)) return skip({ state: 'skipped', why: 'box-gone' }, 'the box is gone')
-  if (end.state === 'unknown') return skip({ state: 'skipped', why: 'command-running' }, 'the command may still be running')
+  // The download does not wait for a coordinator that may be down.
+  const raising = wanted ? outlastPauses(handle, renewal?.idleTimeoutSeconds) : undefined
+  if (end.state === 'unknown') {
+    await raising
+    return skip({ state: 'skipped', why: 'command-running' }, 'the command may still be running')
+  }
   const syncedBack = back ? await returnEdits(handle, connection, back) : none
   const source = { ...runningSource(connection, subfolder, signal), since }
-  return { syncedBack, downloaded: wanted ? await downloadResults(handle.holder, source, wanted) : none }
+  const downloaded = wanted ? await downloadResults(handle.holder, source, wanted) : none
+  await raising
+  return { syncedBack, downloaded }
 }

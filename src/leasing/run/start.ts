@@ -2,7 +2,6 @@
 import { posix } from 'node:path'
 import { type Command, type CommandOptions, startCommand } from '../../box/command.ts'
 import type { Connection } from '../../box/connection.ts'
-import { raiseIdleTimeout } from '../../box/idle-timeout.ts'
 import { programName } from '../../box/lease/record-run.ts'
 import { fileTimeNow } from '../../box/transfer/stale.ts'
 import { callersCheckout } from '../../box/tree/pairing.ts'
@@ -12,7 +11,7 @@ import { unsavedOf } from '../../box/unsaved.ts'
 import type { DownloadingRun } from '../../model/repo/unsaved.ts'
 import type { OpenEntry } from '../../store/unsaved.ts'
 import type { LeaseHandle } from '../handle.ts'
-import { isCi } from '../settings/load.ts'
+import { outlastPauses } from '../outlast-pauses.ts'
 import type { Attachments } from './attach.ts'
 import type { RunOptions } from './options.ts'
 import type { Prepared } from './prepare.ts'
@@ -45,13 +44,6 @@ type StartOptions = Pick<RunOptions, 'download' | 'renewal' | 'job' | 'watch'> &
   Omit<CommandOptions, 'variables' | 'subfolder' | 'processFile'>
 
 export const below = (subfolder: string, paths: readonly string[]): string[] => paths.map((path) => posix.join(subfolder, path))
-
-/** Direct mode has a grace period instead, and in CI no client comes back for the edits. */
-const outlastPauses = async (handle: LeaseHandle, { renewal }: StartOptions): Promise<void> => {
-  const { holder } = handle
-  if (holder.direct || isCi(holder.environment) || renewal?.idleTimeoutSeconds !== undefined) return
-  handle.lease = await raiseIdleTimeout(holder, handle.lease)
-}
 
 const downloadingRun = ({ holder }: LeaseHandle, { tree }: Ready, { job, words, watch }: StartOptions): DownloadingRun => ({
   checkout: callersCheckout(holder),
@@ -93,7 +85,8 @@ export const start = async (
     if (options.download) held.download = await unsavedOf(holder, lease).open({ kind: 'download', paths: below(subfolder, wanted), run })
     if (returning) {
       held.edits = await unsavedOf(holder, lease).open(returning.entry)
-      await outlastPauses(handle, options)
+      // In direct mode, a running command has a grace period instead.
+      if (!holder.direct) await outlastPauses(handle, options.renewal?.idleTimeoutSeconds)
     } else if (!handle.isOwn || tree?.client !== undefined) held.unlock = await notePlainCommand(holder, lease.id, tree?.client)
     signal.throwIfAborted()
     const command = startCommand(connection, { ...options, subfolder, variables: prepared.variables, processFile: tree?.processFile })

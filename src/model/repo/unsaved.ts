@@ -56,8 +56,8 @@ export type Unsaved =
 /** `at`: when the run last tried to save it, in ms. */
 export type UnsavedResult = Unsaved & { at: number }
 
-/** The idle timeout that lets a `--sync-back` outlast a pause; null to leave it. The cap itself stands for a detached command. */
-export const idleSecondsForEdits = (lease: { idleTimeoutSeconds: number; ttlSeconds: number }): number | null =>
+/** The idle timeout that lets unsaved results outlast a pause; null to leave it. The cap itself stands for a detached command. */
+export const idleSecondsForResults = (lease: { idleTimeoutSeconds: number; ttlSeconds: number }): number | null =>
   lease.idleTimeoutSeconds === defaultIdleSeconds && lease.ttlSeconds > defaultIdleSeconds
     ? Math.min(lease.ttlSeconds, capSeconds - 1)
     : null

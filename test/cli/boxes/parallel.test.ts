@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { executable, freePort } from '../../support/coordinator.ts'
+import { removeJobFolders } from '../../support/job-folders.ts'
 import { removeFolder } from '../../support/remove-folder.ts'
 import { hasSshd } from '../../support/services/sshd.ts'
 import { endsCommands, worksInParallel } from './parallel.ts'
@@ -24,7 +25,8 @@ describe.runIf(hasSshd)('on an SSH box', () => {
   })
   afterAll(async () => {
     await world.close()
-    for (const folder of [root, `/tmp/.leasehold-${box.id}`]) removeFolder(folder)
+    removeFolder(root)
+    removeJobFolders(box.id)
   })
 
   worksInParallel(() => box)

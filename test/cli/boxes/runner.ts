@@ -13,7 +13,7 @@ import { filesOf } from '../../../src/library/files.ts'
 import { markedCommands } from '../../../src/lib/remote/marked.ts'
 import { openClaims } from '../../../src/store/claims.ts'
 import { unsavedRecord } from '../../../src/store/unsaved.ts'
-import { removeFolder } from '../../support/remove-folder.ts'
+import { removeJobFolders } from '../../support/job-folders.ts'
 import { tier } from '../../support/tiers.ts'
 
 const firstSeed = Number(process.env.LEASEHOLD_SYNC_SEED ?? 1)
@@ -96,7 +96,7 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
     }
     return enter(runInBox, { ...options, words: ['sh', '-ec', script], stdio, supervise })
   }
-  const removeJobLater = () => onTestFinished(() => removeFolder(`/tmp/.leasehold-${lease.id}`))
+  const removeJobLater = () => onTestFinished(() => removeJobFolders(lease.id))
   /** @returns also `read`, which waits for the command's end for up to so many seconds */
   const detach = async (script, options = {}) => {
     removeJobLater()
