@@ -79,7 +79,7 @@ export interface BoxProcess {
 }
 
 export interface DetachOptions extends Pick<SpawnOptions, 'env' | 'signal'> {
-  /** Stops a detached command that is still running. */
+  /** Stops a detached command that is still running. A job's unread output is saved in the data folder. */
   replace?: boolean
   /** Declares a server, so a `sync` leaves only the files that are open for writing. Otherwise it is a job: until `syncBack` collects it, a `sync` throws if it would replace a file that changed in the box. */
   server?: boolean

@@ -66,7 +66,7 @@ const extractInto = async (
     return path !== null && isCovered(path, tops) ? path : null
   }
   const namesState = [...tops].some(isInState)
-  const choose = ({ path: name, type, linkpath = '', size = 0, mtime }: EntryData): Unpacked | null => {
+  const choose = ({ path: name, type, linkpath = '', size, mtime }: EntryData): Unpacked | null => {
     const path = wanted(name)
     if (path === null) throw new Error(`the box sent ${name}, which was not requested`)
     if (isStaged(path) || (isInState(path) && !namesState)) return null

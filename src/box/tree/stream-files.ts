@@ -46,7 +46,7 @@ const receive = async (
   const checkName = nameChecker(folder)
   const unpack = async (stage: string, input: AsyncIterable<Uint8Array>): Promise<void> => {
     const arrived = new Map<string, Stamp>()
-    const choose = ({ path: name, type, linkpath = '', size = 0, mtime }: EntryData): Unpacked | null => {
+    const choose = ({ path: name, type, linkpath = '', size, mtime }: EntryData): Unpacked | null => {
       const path = relativePath(name) ?? ''
       const target = relativePath(linkpath) ?? ''
       const stamp = type === 'File' ? stampOf(size, Number(mtime)) : arrived.get(target)

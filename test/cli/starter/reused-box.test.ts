@@ -166,7 +166,7 @@ it.for(rowsOfTier(Object.keys(projects), 2))(
     const runner = runnerAt(root, standInLease(), localBox(there, env))
     const variables = { ...defaults.env, ...jobs.get(job).env }
     const runJob = async () => {
-      const { status, said } = await runner.run(`exec > ../output 2>&1 < /dev/null\n${jobs.get(job).run}`, {
+      const { status, said } = await runner.run(`exec > ../output 2>&1 < /dev/null\n${String(jobs.get(job).run)}`, {
         install: defaults.install,
         variables,
       })
