@@ -125,7 +125,8 @@ const callers = {
   '`stop .`': {
     steps: [
       [0, twice('stop .'), all],
-      [0, onEachBranch(twice('stop .')), [...lasting, 'undownloaded', 'unread']],
+      // A simulated machine cannot be entered, so its job's files cannot be copied.
+      [0, onEachBranch(twice('stop .')), [...lasting, 'undownloaded', 'unread'], [...lasting, 'undownloaded', ...detachedOutput]],
     ],
   },
   '`logs --stop`': { needsShell: true, steps: [[0, eachBox(({ cli }, id) => cli(`logs ${id} --follow --stop`)), all]] },
