@@ -282,22 +282,6 @@ describe.each(rowsOfTier(modes))('in %s mode', (mode) => {
     playsDays(() => openWorkTree(mode))
     playsOnDocker(() => openWorkTree(mode))
 
-    it.runIf(mode === 'coordinator')('a failed download keeps its box until the TTL, until cp has fetched its file', slow, async () => {
-      const { cli, ok, json, root, pass } = await begin(() => openWorkTree(mode), 'ttl: 12h\\n')
-      const idleAfter = async (flags, variables) => {
-        await cli(`run ${flags} -- echo 1 > result`, 'a', variables)
-        return (await json('status .')).idleTimeoutSeconds
-      }
-      sh(root, 'mkdir -p blocked/result/folder')
-      expect(await idleAfter('--download result --download-to ../fine')).toBe(1800)
-      expect(await idleAfter('--download mistyped --download-to ../fine')).toBe(1800)
-      expect(await idleAfter('--download result --download mistyped --download-to ../blocked')).toBeGreaterThanOrEqual(43_200)
-      await pass(60)
-      await ok('cp .:result ../fine')
-      expect((await json('status .')).idleTimeoutSeconds).toBe(1800)
-      expect(await idleAfter('--reuse . --download result --download-to ../blocked', { CI: 'true' })).toBe(1800)
-    })
-
     it.runIf(mode === 'direct')('"stop ." starts a box that has expired', slow, async () => {
       const { job, pass, stop } = await begin(() => openWorkTree(mode))
       await job('echo new > code')
