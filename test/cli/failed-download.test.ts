@@ -30,7 +30,7 @@ it.runIf(hasSshd)('a failed download keeps its box until the TTL, and until cp h
   expect(await run('--download result', blocked, { CI: 'true' })).toEqual({ status: 125, hoursLeft: 0.5 })
 
   await using box = await attachBox(id, { environment: world.options.environment })
-  await expect(box.download('result', blocked)).rejects.toThrow()
+  await expect(box.download('result', blocked)).rejects.toMatchObject({ code: 'transfer_failed' })
   expect((await after(`status ${id}`)).hoursLeft).toBe(12)
   await box.download('result', fine)
   expect((await after(`status ${id}`)).hoursLeft).toBe(0.5)
