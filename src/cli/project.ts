@@ -60,7 +60,9 @@ export const define = (command: Command, cli: Cli): void => {
   const update = command
     .command('update')
     .summary("Change a project's monthly cap or its limits on leases")
-    .description('Change a project. At its monthly cap it cannot create leases. Live leases keep their TTL, and retained boxes stay.')
+    .description(
+      'Change a project. A new lease that could exceed its monthly cap is refused. Live leases keep their TTL, and retained boxes stay.',
+    )
     .argument('<name>')
     .option('--monthly-cap <amount>', 'the most to spend in a UTC month, or "none"')
     .option('--currency <code>', 'currency of the cap, such as USD; costs in other currencies are not counted')

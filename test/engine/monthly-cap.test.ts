@@ -129,6 +129,37 @@ eachStore('a monthly cap', (openStore, database) => {
     expect(await isGranted(lasting(0.5))).toBe(true)
   })
 
+  it.each([
+    ['no price', async () => null, true],
+    ['a price of zero', async () => ({ perHour: 0, currency: 'USD' }), true],
+    ['a price that cannot be read', () => Promise.reject(new Error('503')), false],
+  ])('decides on a lease with %s once an extension has taken all the room', async (_, priceOfSmall, expected) => {
+    const provider = pricedProvider()
+    const working = pricedProvider()
+    provider.price = (placement) => (placement.choice.type === 'small' ? priceOfSmall() : working.price(placement))
+    const { store, context, settle, ask, isGranted } = await world({ provider })
+    const small = lasting(1, { machine: { type: 'small' } })
+    const { id } = await ask(lasting(1))
+    await settle()
+    await extendLease(context, ann, id, 20 * 3600)
+    expect(await isGranted(small)).toBe(expected)
+    await advance(store, 17 * hour)
+    await settle()
+    expect(await isGranted(small)).toBe(false)
+  })
+
+  it('reads a price again a minute after a failure', async () => {
+    const provider = pricedProvider()
+    const working = pricedProvider()
+    provider.price = () => Promise.reject(new Error('503'))
+    const { store, isGranted } = await world({ provider })
+    expect(await isGranted(lasting(24))).toBe(true)
+    provider.price = (placement) => working.price(placement)
+    expect(await isGranted(lasting(24))).toBe(true)
+    await advance(store, minute)
+    expect(await isGranted(lasting(24))).toBe(false)
+  })
+
   it('counts no other currency, and no other project', async () => {
     const { context, isGranted } = await world()
     await setMonthlyCap(context, root, 'default', { amount: 1, currency: 'EUR' })

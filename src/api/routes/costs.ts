@@ -175,7 +175,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
         operationId: 'updateProject',
         summary: "Change a project's monthly cap or its limits on leases",
         description:
-          'At its cap, a project gets 429 `cap_reached` for new leases. No lease is ended. Null removes a limit, and a missing field is left unchanged.',
+          'A new lease that could exceed the cap gets 429 `cap_reached`. No lease is ended. Null removes a limit, and a missing field is left unchanged.',
         tags,
         params: byName,
         querystring: nothing,

@@ -31,10 +31,11 @@ const lookUp = async (context: EngineContext, backend: BackendRow, placement: Pl
   }
 }
 
-/** @returns a function that looks prices up, with a cache of its own */
+/** @param retryMs how long a failure is reused @returns a function that looks prices up, with a cache of its own */
 export const priceLookup = (
   context: EngineContext,
   signal: AbortSignal,
+  retryMs = cacheMs,
 ): ((backend: BackendRow, placement: Placement, now: number) => Promise<PriceAnswer>) => {
   const cache = new Map<string, { answer: Promise<PriceAnswer>; until: number }>()
   return async (backend, placement, now) => {
@@ -43,6 +44,7 @@ export const priceLookup = (
     const known = cache.get(key) ?? { answer: lookUp(context, backend, placement, signal), until: now + cacheMs }
     cache.set(key, known)
     const answer = await known.answer
+    if (answer === 'failed') known.until = Math.min(known.until, now + retryMs)
     if (answer !== null && answer !== 'failed') return answer
     return tablePrice(JSON.parse(backend.config) as Config, placement.choice) ?? answer
   }

@@ -3,29 +3,29 @@ import { unlessAborted } from '../../lib/deadline.ts'
 import { capRefusal, monthlyCapOf, monthStart, toMicros } from '../../model/cost.ts'
 import { excessRefusal, findExcess, fullCostOf, type NewLease } from '../../model/lease/cap.ts'
 import type { LeaseholdError } from '../../model/errors.ts'
-import type { Price } from '../../model/wire/index.ts'
 import type { Config } from '../../providers/contract.ts'
 import { committedCost } from '../../store/committed.ts'
 import type { ProjectRow } from '../../store/projects.ts'
 import type { Tx } from '../../store/store.ts'
-import { priceLookup } from '../backends/prices.ts'
+import { priceLookup, type PriceAnswer } from '../backends/prices.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import type { Place } from '../provision/placeholder.ts'
 import { alertOnce, spending } from './caps.ts'
 
 const quoteMs = 2000
+/** Until the retry of a failed lookup, new leases count as nothing. */
+const retryMs = 60_000
 const lookups = new WeakMap<EngineContext, ReturnType<typeof priceLookup>>()
 
-/** The price of the first placement; null if there is none in time. A slow lookup continues, and serves later creates. */
-export const quoteFor = async (context: EngineContext, { backend, machine, location }: Place): Promise<Price | null> => {
+/** The price of the first placement; `failed` if it cannot be read in time. A slow lookup continues, and serves later creates. */
+export const quoteFor = async (context: EngineContext, { backend, machine, location }: Place): Promise<PriceAnswer> => {
   const provider = providerOf(context, backend.provider)
   const [placement] = provider.placements?.(machine, JSON.parse(backend.config) as Config, []) ?? [{ location, choice: {} }]
   if (!placement) return null
-  const lookUp = lookups.get(context) ?? priceLookup(context, new AbortController().signal)
+  const lookUp = lookups.get(context) ?? priceLookup(context, new AbortController().signal, retryMs)
   lookups.set(context, lookUp)
   const lookup = lookUp(backend, placement, await context.store.now())
-  const answer = await unlessAborted(lookup, AbortSignal.timeout(quoteMs)).catch(() => null)
-  return answer === 'failed' ? null : answer
+  return unlessAborted(lookup, AbortSignal.timeout(quoteMs)).catch(() => 'failed' as const)
 }
 
 /**
@@ -35,7 +35,7 @@ export const quoteFor = async (context: EngineContext, { backend, machine, locat
 export const admitUnderCap = async (
   tx: Tx,
   project: ProjectRow,
-  quote: Price | null,
+  quote: PriceAnswer,
   ttlSeconds: number,
 ): Promise<LeaseholdError | null> => {
   const cap = monthlyCapOf(project, tx.now)
@@ -43,7 +43,9 @@ export const admitUnderCap = async (
   const { name } = project
   const reached = capRefusal(name, project, tx.now)
   if (reached) return reached
-  const hourlyMicros = quote?.currency === cap.currency ? toMicros(quote.perHour) : 0
+  const hourlyMicros = quote !== 'failed' && quote?.currency === cap.currency ? toMicros(quote.perHour) : 0
+  // A lease that is known to add nothing needs no room.
+  if (quote !== 'failed' && hourlyMicros === 0) return null
   const lease: NewLease = { hourlyMicros, startsAt: tx.now, ttlSeconds }
   const update = tx.db.updateTable('projects').where('name', '=', name)
 

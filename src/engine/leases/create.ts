@@ -300,7 +300,8 @@ const create = async (
   const reuse = reuseOf(actor, input, request, place, boxes)
   const examined = reuse && (await renewNamed(context, reuse))
   const hasMonthlyCap = (await context.store.read((session) => findProject(session, request.project)))?.cap_micros != null
-  const quote = hasMonthlyCap ? await quoteFor(context, place) : null
+  const priceAnswer = hasMonthlyCap ? await quoteFor(context, place) : null
+  const quote = priceAnswer === 'failed' ? null : priceAnswer
   const reserving = context.store.write(async (tx) => {
     const capped = anyCap(context.caps)
     const project = await lockLivingProject(tx, actor, request.project, capped || hasMonthlyCap || reuse !== null)
@@ -330,7 +331,7 @@ const create = async (
       conflict(`${before.id} was created by a job on another ref or in another environment; choose another lease id or createAttemptID`)
     if (before === null) requireMayKeep(request, project)
     const ttlSeconds = Math.min(request.ttlSeconds, project?.max_ttl_seconds ?? Infinity)
-    const overCap = project && before === null ? await admitUnderCap(tx, project, quote, ttlSeconds) : null
+    const overCap = project && before === null ? await admitUnderCap(tx, project, priceAnswer, ttlSeconds) : null
     if (overCap) throw overCap
     if (capped && before === null) await requireRoom(tx, context, actor, request.project)
     const made =
