@@ -51,6 +51,7 @@ it('names the job some-tests only if it leaves out a test command, which "--job 
   expect([out, Object.keys(parse(text).jobs)]).toEqual([expect.stringContaining('"leasehold run --job some-tests"'), ['some-tests']])
   const { status, err } = await box.run(['run', '--job', 'test'])
   expect([status, err]).toEqual([2, expect.stringMatching(/Leaves out "npm run test:integration"\..*"leasehold run --job some-tests"/)])
+  expect(Object.keys(parse((await draft(project({ test: 'redis-cli ping' }))).text).jobs)).toEqual(['test'])
   const lacksService = { test: { steps: [{ uses: 'someone/setup-postgres@v1' }, { run: 'npm test' }] } }
   for (const jobs of [{}, lacksService]) expect(Object.keys(parse((await draft(project({}, jobs))).text).jobs)).toEqual(['test'])
 })

@@ -103,8 +103,7 @@ export const planStarter = (repository: Repository): Starter => {
   const need = runnerNeed(entry.script)
   const cause = command === null ? 'no test command was found' : `"${summaryOf(command)}" seems to run none`
   const lacksTests = command === null || coverage.calls.length === 0
-  const notes = [
-    ...(lacksTests ? [missing(`all tests, because ${cause}`, 'set jobs.test.run')] : []),
+  const found = [
     ...steps.notes,
     ...otherJobs(files, jobs, chosen, coverage),
     ...otherProjects(files, project, tooling, coverage),
@@ -118,8 +117,9 @@ export const planStarter = (repository: Repository): Starter => {
     ...serviceHints(files, job, names),
   ]
 
+  const notes = [...(lacksTests ? [missing(`all tests, because ${cause}`, 'set jobs.test.run')] : []), ...found]
   // Without a command, the job fails and says why.
-  const omitted = command === null ? [] : [...new Set(omittedTests(notes))]
+  const omitted = command === null ? [] : [...new Set(omittedTests(found))]
   const testJob: TestJob = omitted.length === 0 ? 'test' : partialTestJob
   const description = omitted.length === 0 ? {} : { description: `Leaves out ${someOf(omitted, 5, '; ')}` }
 
