@@ -18,13 +18,19 @@ export const approvalReason = (value: unknown): string => {
   return value
 }
 
-export const approve = async (client: Client, hash: string, reason: string): Promise<PlanView> =>
-  (await client.call<{ plan: PlanView }>('POST', `/v1/plans/${segment(hash)}/approve`, { body: { reason } })).body.plan
+export const approve = async (client: Client, hash: string, reason: string, only?: readonly string[]): Promise<PlanView> =>
+  (await client.call<{ plan: PlanView }>('POST', `/v1/plans/${segment(hash)}/approve`, { body: { reason, only } })).body.plan
 
-export const approvedText = (plan: PlanView): string =>
-  plan.project === noProject
-    ? `Approved ${counted(plan.removals.filter(isDeletedByPlan).length, 'removal')}. Deletion starts after the grace period; resources that change before then are skipped.\nFollow progress: leasehold swarm status\n`
-    : `Approved ${counted(plan.removals.filter(isDeletedByPlan).length, 'removal')} on backend ${plan.project}/${plan.backend} and requested a sweep. Resources that changed since planning are skipped.\nFollow progress: leasehold plans ${shortPlanId(plan.id)}\n`
+export const approvedText = (plan: PlanView): string => {
+  const count = plan.removals.filter(isDeletedByPlan).length
+  const approved = `Approved ${counted(count, 'removal')}`
+  if (plan.project === noProject)
+    return `${approved}. Deletion starts after the grace period; resources that change before then are skipped.\nFollow progress: leasehold swarm status\n`
+  const others = plan.removals.length - count
+  const skipped =
+    others === 0 ? '' : ` Not deleted by this plan: ${counted(others, 'entry that is', 'entries that are')} held, changed or gone.`
+  return `${approved} on backend ${plan.project}/${plan.backend} and requested a sweep.${skipped} Resources that change before that sweep are skipped.\nFollow progress: leasehold plans ${shortPlanId(plan.id)}\n`
+}
 
 /**
  * Shows the pending plans, and requires typing the hash, because people answer "y" without reading. @throws CliError exit 2 without a
@@ -45,13 +51,19 @@ const askWhich = async (cli: Cli, client: Client, reason: unknown): Promise<{ ha
 export const define = (command: Command, cli: Cli): void => {
   command
     .argument('[hash]', 'plan ID, or at least 12 characters of its hash; if omitted, list waiting plans and prompt')
+    .option('--only <target...>', 'approve only these entries; the others then need approval in every mode')
     .option('--reason <text>', 'reason for the audit log (required)')
   withJson(withConnection(command))
-  examples(command, 'plans approve', 'plans approve pl_3f9a1c0b7d22 --reason "the test cluster of May"')
+  examples(
+    command,
+    'plans approve',
+    'plans approve pl_3f9a1c0b7d22 --reason "the test cluster of May"',
+    'plans approve pl_3f9a1c0b7d22 --only aws/eu-west-1/i-0123456789abcdef0 --reason unused',
+  )
   act(command, async (flags, given) => {
     const { client } = await cli.session(flags)
     const { hash, reason } = given === undefined ? await askWhich(cli, client, flags['reason']) : { hash: given, reason: flags['reason'] }
-    const plan = await approve(client, hash, approvalReason(reason))
+    const plan = await approve(client, hash, approvalReason(reason), flags['only'] as string[] | undefined)
     cli.show(flags, plan, () => approvedText(plan))
     if (plan.warning !== undefined) cli.warn(plan.warning)
   })

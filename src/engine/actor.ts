@@ -22,7 +22,7 @@ export interface Actor {
 export const ownerOf = (actor: Actor): string => actor.owner ?? actor.name
 
 export const seesProject = (actor: Actor, project: string): boolean => actor.project === null || actor.project === project
-/** The approver role does not include the operator's permissions: sweeps, plans and holds. */
+/** The approver role does not include the operator's permissions: sweeps, plans, and holds other than on one orphan. */
 export const isOperator = (actor: Actor): boolean => actor.onlyLease === null && (actor.role === 'operator' || actor.role === 'admin')
 export const isAdmin = (actor: Actor): boolean => actor.onlyLease === null && actor.role === 'admin'
 /** Administers every project, not just one. */

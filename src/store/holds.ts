@@ -18,7 +18,9 @@ export const insertHold = async (tx: Tx, row: Omit<HoldRow, 'created_at' | 'remo
 /** Repeating a hold, with the same creator, target and reason, lengthens it instead of adding a second one. */
 export const putHold = async (tx: Tx, row: Omit<HoldRow, 'created_at' | 'removed_at' | 'removed_by'>): Promise<HoldRow> => {
   const identifying = ['target_type', 'target_id', 'project', 'reason', 'created_by'] as const
-  const same = (await activeHolds(tx, tx.now)).find((one) => identifying.every((column) => one[column] === row[column]))
+  const same = (await activeHolds(tx, tx.now)).find(
+    (one) => identifying.every((column) => one[column] === row[column]) && (one.owner ?? row.owner) === row.owner,
+  )
   if (same === undefined) return insertHold(tx, row)
   const until = same.until_at === null || row.until_at === null ? null : Math.max(same.until_at, row.until_at)
   await tx.db.updateTable('holds').set({ until_at: until }).where('id', '=', same.id).execute()

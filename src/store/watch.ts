@@ -109,3 +109,10 @@ export const watchOlderAttempts = async (tx: Tx): Promise<void> => {
   await sql`update attempts set watch_at = ${tx.now} where id in (select id from attempts where outcome = 'bound' and watch_at is null
     and requested is null and native_id is not null and machine_ended_at is null ${lock})`.execute(tx.db)
 }
+
+/** Gives an orphan time for its review, unless it has had that. The loop then moves its backstop. */
+export const startReview = async (tx: Tx, attemptId: string, ms: number): Promise<void> => {
+  await sql`update attempts set review_until = ${tx.now + ms}, watch_at = ${tx.now} where id = ${attemptId} and review_until is null`.execute(
+    tx.db,
+  )
+}

@@ -1,64 +1,15 @@
 /** No sweep deletes what a plan says needs approval, and a plan claims only its own deletions. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { readSweepSettings } from '../../src/cli/settings/sweep-config.ts'
 import { readReviewGroups } from '../../src/engine/admin/health/review-groups.ts'
-import {
-  addFreeze,
-  addHold,
-  approvePlan,
-  dropPlan,
-  getPlan,
-  listFindings,
-  listPlans,
-  makePlans,
-  removeFreeze,
-} from '../../src/engine/admin/index.ts'
+import { addFreeze, approvePlan, dropPlan, getPlan, listFindings, removeFreeze } from '../../src/engine/admin/index.ts'
 import { hostPolicy } from '../../src/engine/backends/host-policy.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { drain } from '../support/drain.ts'
 import { root } from '../support/engine.ts'
 import { cliOn } from './cli.ts'
-import { simulated } from './clouds.ts'
+import { world } from './orphan-world.ts'
 import { answer, never, whileDraining } from './support.ts'
-
-const day = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
-
-const world = async (mode) => {
-  const e = await simulated()
-  const { context } = e.engine
-  const setSweeps = (sweeps, variables = {}) => {
-    const settings = readSweepSettings(variables, false, { value: JSON.stringify({ grace: '1s', ...sweeps }), origin: 'test' })
-    context.sweepSettings = (provider) => settings.get(provider)
-  }
-  setSweeps({ mode })
-  const orphan = async () => {
-    const box = await e.box(day)
-    await e.abandon(box.lease)
-    return { ...box, target: `simulated/sim-a/${box.machine}` }
-  }
-  /** Orphans past their quarantine, which no sweep has planned yet. */
-  const ripe = async (count) => {
-    const before = { ...context }
-    const boxes = []
-    for (let left = count; left > 0; left -= 1) boxes.push(await orphan())
-    setSweeps({ mode: 'report' })
-    await e.sweep(2)
-    context.sweepSettings = (provider) => before.sweepSettings(provider)
-    return boxes
-  }
-  return Object.assign(e, {
-    context,
-    setSweeps,
-    orphan,
-    ripe,
-    setLimits: (limits) => Object.assign(context, { limits: { ...context.limits, ...limits } }),
-    plan: async () => (await makePlans(context, root, {}, never))[0],
-    open: () => listPlans(context, root, { open: true, limit: 10 }),
-    texts: async ({ id }) => (await getPlan(context, root, id)).removals.map(({ status }) => status.text),
-    hold: ({ target }) => addHold(context, root, { targetType: 'resource', targetID: target, reason: 'mine' }),
-  })
-}
 
 it.each(['report', 'approve'])(
   'keeps the orphans of a plan saved in %s mode waiting in delete mode, and delays no others',

@@ -3,7 +3,7 @@ import { Type } from 'typebox'
 import { approvePlan, dropPlan, getPlan, listPlans, makePlans } from '../../engine/admin/index.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import { answer, defaultLimit, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
-import { approveBody, Plan, planBody, planId, planQuery } from '../schemas/plans.ts'
+import { approveBody, cancelBody, Plan, planBody, planId, planQuery } from '../schemas/plans.ts'
 
 const tags = ['sweeps']
 const many = (description: string) => answer(description, { plans: Type.Array(ref(Plan)) })
@@ -76,7 +76,7 @@ export const planRoutes = (app: Api, { context, closing }: Wiring): void => {
       },
     },
     async (request) => ({
-      plan: await approvePlan(context, request.actor, request.params.id, request.body.reason.trim()),
+      plan: await approvePlan(context, request.actor, request.params.id, request.body.reason.trim(), request.body.only),
     }),
   )
 
@@ -91,7 +91,7 @@ export const planRoutes = (app: Api, { context, closing }: Wiring): void => {
         tags,
         params: planId,
         querystring: nothing,
-        body: approveBody,
+        body: cancelBody,
         response: answers({ 200: one('The plan after the cancellation.') }),
       },
     },

@@ -1,5 +1,6 @@
 /** Removal plans and their approval. */
 import { Type } from 'typebox'
+import { mostApprovable } from '../../model/sweep/limits.ts'
 import { planStates } from '../../model/sweep/plans.ts'
 import { backstopNote } from './forecast.ts'
 import {
@@ -31,8 +32,17 @@ export const planQuery = closed({
   limit: limit(),
 })
 export const planId = closed({ id: text({ minLength: 1, description: 'The plan id, or at least the first 12 characters of its hash.' }) })
+const reason = text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' })
+export const cancelBody = closed({ reason })
 export const approveBody = closed({
-  reason: text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' }),
+  reason,
+  only: may(
+    Type.Array(text({ minLength: 1 }), {
+      minItems: 1,
+      maxItems: mostApprovable,
+      description: 'Approve only these targets, as a new plan. The others then need approval in every mode. Not for the plan of a Swarm.',
+    }),
+  ),
 })
 
 export const PlannedRemoval = component(
@@ -63,6 +73,7 @@ export const PlannedRemoval = component(
     proof: Type.Array(text(), { description: 'The evidence for the verdict.' }),
     status: may(described(shownStatus, 'What blocks its deletion, or the outcome. Older versions omit it.')),
     backstop: may(backstopNote),
+    lastCancelled: may(text({ description: 'Who last cancelled a plan with this orphan, when and why. For display only.' })),
   },
   'One resource group that the plan deletes. The group is dropped from the plan if it changes before its removal starts.',
 )

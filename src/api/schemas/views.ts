@@ -262,6 +262,7 @@ export const Hold = component(
     project: textOrNull(),
     reason: text(),
     createdBy: text(),
+    owner: may(text({ description: 'The owner name of its creator, who may lift it as an approver.' })),
     createdAt: time(),
     until: timeOrNull({ description: 'null: until removed.' }),
     removedAt: timeOrNull(),

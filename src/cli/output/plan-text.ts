@@ -13,9 +13,10 @@ const nextStep = (plan: PlanView): string => {
   if (plan.project === noProject && plan.state === 'waiting')
     return `Approve: leasehold swarm apply --approve ${shortPlanId(plan.id)} --reason TEXT   (resources that change before then are skipped)`
   if (plan.project === noProject) return 'Check a target: leasehold swarm explain TARGET'
+  const some = plan.removals.length > 1 ? '\nTo approve only some entries, add --only TARGET...' : ''
   switch (plan.state) {
     case 'waiting':
-      return `Approve: leasehold plans approve ${shortPlanId(plan.id)} --reason TEXT   (needs approve or delete mode; resources that change before then are skipped)`
+      return `Approve: leasehold plans approve ${shortPlanId(plan.id)} --reason TEXT   (needs approve or delete mode; resources that change before then are skipped)${some}`
     case 'approved':
       return 'The next sweep starts these deletions. To start now: leasehold sweep'
     case 'begun':
@@ -36,7 +37,8 @@ export const describePlan = (cli: Cli, plan: PlanView): string => {
   const each = plan.removals.map((one) => {
     const what = [one.status?.text, one.status?.why].filter(Boolean).join(', ')
     const seen = `${one.rule}; seen ${one.timesSeen}x, first ${relative(one.firstSeenAt, now)}`
-    const proof = [one.backstop ?? [], one.why ?? [], one.proof]
+    const cancellation = one.lastCancelled === plan.lastCancelled ? undefined : one.lastCancelled
+    const proof = [cancellation ?? [], one.backstop ?? [], one.why ?? [], one.proof]
       .flat()
       .map((fact) => `      ${printable(fact)}\n`)
       .join('')

@@ -12,6 +12,7 @@ import {
   restartedDeadline,
   retryLookAt,
   retryLookMs,
+  reviewSeconds,
   keepsMachine,
 } from '../../model/keeping/backstop.ts'
 import { hasSavedLabel, savedLabel } from '../../model/keeping/explicit-label.ts'
@@ -39,6 +40,7 @@ import type { Watched } from '../groups/watched.ts'
 import { callProvider, noOutcome } from '../backends/call.ts'
 import { recordKept } from './kept.ts'
 import { backstopOf, restoreBackstop, shortenBackstop, type Look } from './restore.ts'
+import { postponeForReview } from './review.ts'
 import { expiryTime } from '../../store/expiry-time.ts'
 import { readKeptLifetime } from '../backends/held-lifetime.ts'
 import { stopForPossibleCopy } from '../../model/installation/stop.ts'
@@ -106,7 +108,7 @@ const planPostponement = (look: Look, covered: Covered, shownAt: number | undefi
     const { provider, attempt, machine, lease, now } = look
     const { target, isRetained, isWhole } = covered
     const renewal = lease && isLive(lease.state) && !look.removal ? holdBackstopSeconds(provider) : retainSeconds
-    const seconds = Math.max(renewal, await readKeptLifetime(session, covered, now))
+    const seconds = Math.max(renewal, reviewSeconds(attempt.review_until, now), await readKeptLifetime(session, covered, now))
     const obstacles = await readObstacles(session, now)
     if (stopForPossibleCopy({ scope: machine.scope, at: attempt.opened_at }, stopsAmong(obstacles)) === null)
       return { seconds, mayShorten: isWhole, onlyDelays: false }
@@ -227,6 +229,8 @@ const lookAt = async (look: Look): Promise<Looked> => {
     // The next look notices a sign that was set during the write.
     if (attempt.kept_since !== null && isCertain && (await restoreBackstop(look, found?.backstopAt)))
       return { nextAt: now + retryLookMs, unmoved: null }
+    const afterReview = await postponeForReview(look, found?.backstopAt)
+    if (afterReview !== null) return { nextAt: afterReview, unmoved: null }
     const nextAt = Math.min(...[deadline, found?.backstopAt].map((at) => (at == null ? now + keptLookMs * 24 : nextLookAt(at, now))))
     if (!found && attempt.listed_signs !== null) return { nextAt: Math.min(nextAt, now + lookAheadMs), unmoved: null }
     const wasKept = attempt.kept_since !== null || (!found && removal?.row.kept_since != null)

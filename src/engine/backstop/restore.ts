@@ -1,5 +1,5 @@
 /** Moves a postponed backstop back once the machine's last sign is lifted. */
-import { keptLookMs, restoredDeadline } from '../../model/keeping/backstop.ts'
+import { keptLookMs, restoredDeadline, reviewSeconds } from '../../model/keeping/backstop.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { updateAttempt } from '../../store/attempts.ts'
@@ -29,8 +29,8 @@ export const backstopOf = (look: Look): Backstop => {
 
 /** Brings the deadline of a long hold back to a day, where the original one cannot be restored. @returns false if the provider refused */
 export const shortenBackstop = async (look: Look, shownAt: number | undefined): Promise<boolean> => {
-  const { context, provider, now } = look
-  const seconds = holdBackstopSeconds(provider)
+  const { context, provider, attempt, now } = look
+  const seconds = Math.max(holdBackstopSeconds(provider), reviewSeconds(attempt.review_until, now))
   const deadline = shownAt ?? recordedDeadline(provider, look) ?? now
   if (provider.rearm === undefined || deadline <= now + seconds * 1000 + keptLookMs) return true
   return (await rearm(context, { ...backstopOf(look), restores: true }, seconds)) === 'moved'
@@ -47,7 +47,8 @@ export const restoreBackstop = async (look: Look, shownAt: number | undefined): 
   // A pool sets the backstops of its unleased boxes itself.
   if (lease && instance?.wiping_since === null && provider.backstop !== 'none' && provider.rearm !== undefined) {
     const from = expiryTime(context.store, now, lease.created_at)
-    const at = restoredDeadline(hardEnd(leaseFacts(lease)) + backstopSeconds(provider) * 1000, from)
+    const original = Math.max(hardEnd(leaseFacts(lease)) + backstopSeconds(provider) * 1000, attempt.review_until ?? 0)
+    const at = restoredDeadline(original, from)
     if ((await rearm(context, { ...backstopOf(look), restores: true }, Math.ceil((at - from) / 1000))) !== 'moved') return false
   } else if (!(await shortenBackstop(look, shownAt))) return false
   await context.store.write(async (tx) => {

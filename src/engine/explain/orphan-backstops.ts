@@ -1,13 +1,15 @@
 /** The backstops of many orphans at once, for the lists that call them reported, waiting or blocked. Calls no provider. */
 import { backstopNote } from '../../model/explain/backstop-text.ts'
-import { forecastOf, type Outlook } from '../../model/explain/forecast.ts'
+import { type Cause, forecastOf, type Outlook } from '../../model/explain/forecast.ts'
 import { resourcesOf } from '../../model/findings/evidence.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
+import { isOpenRemoval } from '../../model/removal/state.ts'
 import type { Config } from '../../providers/contract.ts'
 import { listBackends } from '../../store/backends.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import { activeHolds, listFreezes } from '../../store/holds.ts'
+import { unfinishedRemovalsOf } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
 import { withTiming } from '../backends/timing.ts'
 import type { EngineContext } from '../context.ts'
@@ -20,12 +22,16 @@ const byId = <Row extends { id: string }>(rows: readonly Row[]): Map<string | nu
 const isOrphanMachine = ({ state, code, has_machine: hasMachine }: FindingRow): boolean =>
   state === 'open' && hasMachine === 1 && (code === 'orphan' || code === 'protected')
 
-/** @returns by finding id, when and how its machine's backstop ends it; nothing for a finding without one */
+/**
+ * @param approved the targets whose deletion is approved, but may not have begun
+ * @returns by finding id, when and how its machine's backstop ends it; nothing for a finding without one
+ */
 export const orphanBackstops = async (
   session: Session,
   context: EngineContext,
   findings: readonly FindingRow[],
   now: number,
+  approved: ReadonlySet<string> = new Set(),
 ): Promise<Map<string, string>> => {
   const orphans = findings.filter(isOrphanMachine)
   const notes = new Map<string, string>()
@@ -36,6 +42,8 @@ export const orphanBackstops = async (
   const instances = byId(await rowsIn(session, 'instances', 'id', instanceIds))
   const leaseIds = [...instances.values()].flatMap((row) => row.lease_id ?? [])
   const leases = byId(await rowsIn(session, 'leases', 'id', leaseIds))
+  const removals = await unfinishedRemovalsOf(session, attemptIds)
+  const ordered = new Set<string | null>(removals.filter(({ state }) => isOpenRemoval(state)).map((row) => row.attempt_id))
   const backends = await listBackends(session, null)
   const configs = new Map(backends.map(({ project, name, config }) => [`${project}/${name}`, JSON.parse(config) as Config]))
   const blocksOn = blocksAmong(await activeHolds(session, now), await listFreezes(session))
@@ -53,7 +61,8 @@ export const orphanBackstops = async (
       project: attempt.project,
       scope: attempt.scope,
     }
-    const bare: Outlook = { blocks: blocksOn(target), next: [] }
+    const causes: Cause[] = ordered.has(attempt.id) || approved.has(row.target_id) ? [{ condition: 'ordered', dueAt: now }] : []
+    const bare: Outlook = { causes, blocks: blocksOn(target), next: [] }
     const loaded = context.providers.get(name)
     const config = configs.get(`${attempt.project}/${attempt.backend}`) ?? null
     const scene = { provider: loaded && withTiming(loaded, config), owner: { instance, lease, findings: [] }, now }

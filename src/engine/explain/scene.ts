@@ -198,7 +198,8 @@ export const backstopOf = (
   const at = recordedDeadline(provider, records)
   if (at === null) return undefined
   const moves = provider.rearm !== undefined && attempt.backstop !== 'fixed'
-  const originalAt = recordedDeadline(provider, { ...records, attempt: undefined }) ?? undefined
+  const leasedAt = recordedDeadline(provider, { ...records, attempt: undefined })
+  const originalAt = leasedAt === null ? undefined : Math.max(leasedAt, attempt.review_until ?? 0)
   const isRetained = lease?.release_deletes === 0 && instance?.attempt_id === attempt.id
   const backstop = {
     at,

@@ -10,7 +10,16 @@ import { event, systemActor, type Target } from '../record.ts'
 export const addAdoptionHold = async (tx: Tx, target: Target, project: string, reason: string, until: number | null): Promise<void> => {
   const id = `hd_${uuidv7Hex(tx.now)}`
   const targetType = target.type === 'resource' ? 'resource' : 'instance'
-  await insertHold(tx, { id, target_type: targetType, target_id: target.id, project, reason, created_by: systemActor, until_at: until })
+  await insertHold(tx, {
+    id,
+    owner: null,
+    target_type: targetType,
+    target_id: target.id,
+    project,
+    reason,
+    created_by: systemActor,
+    until_at: until,
+  })
   const targets = [{ type: 'hold', id, name: id }, target]
   await appendEvents(tx, [event(tx, 'hold.added', { reason, until: isoOrNull(until) }, { project, targets })])
 }

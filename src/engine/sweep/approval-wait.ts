@@ -52,17 +52,20 @@ export const saveWait = async (tx: Tx, place: PlanPlace, wait: ApprovalWait): Pr
     .execute()
 }
 
-/** An orphan has an open finding until it is gone or in use again, also while it is protected or cannot be listed. */
+/** @param ended the refs that a sweep has proved gone or in use again; all others keep waiting, with or without a finding */
 export const orphanWait = async (
   session: Session,
   work: { backend: { project: string; name: string }; limits: LimitPolicy },
   scope: string,
   oursInScope: number,
+  ended: readonly string[] = [],
 ): Promise<ApprovalWait> => {
   const wait = await loadWait(session, planPlace(work.backend, scope), work.limits)
   if (wait.keys.length === 0 && wait.notified === undefined && !wait.bound?.length) return wait
   const findings = await openFindingsOf(session, work, scope)
-  const unresolved = new Set<string>(findings.flatMap((row) => row.ref ?? []))
+  const reported = new Set<string | null>(findings.map((row) => row.ref))
+  const unresolved = new Set([...wait.keys, ...(wait.bound ?? [])])
+  for (const ref of ended) if (!reported.has(ref)) unresolved.delete(ref)
   const remaining = remainingWait(wait, {
     unresolved,
     wanted: findings.flatMap((row) => (row.code === 'orphan' ? (row.ref ?? []) : [])),
@@ -70,7 +73,7 @@ export const orphanWait = async (
     allowedUnder: (limits) => allowedPerPlan(oursInScope, limits),
   })
   const bound = (wait.bound ?? []).filter((ref) => unresolved.has(ref))
-  return findings.length === 0 ? { keys: [], limits: work.limits, bound } : { ...wait, ...remaining, bound }
+  return findings.length === 0 ? { keys: remaining.keys, limits: remaining.limits, bound } : { ...wait, ...remaining, bound }
 }
 
 export const dropOutdatedPlans = async (tx: Tx, place: PlanPlace, isOutdated: (plan: PlanRow) => boolean): Promise<void> => {

@@ -7,6 +7,8 @@ import { uuidv7Hex } from '../../lib/ids.ts'
 import type { ApprovalWait } from '../../model/sweep/approval-wait.ts'
 import { entriesToApprove, mostApprovable, waitingPlanOf } from '../../model/sweep/limits.ts'
 import { afterSweep, nextDue, sweepOutcome, type Ended, type SweepFacts } from '../../model/sweep/index.ts'
+import { followUpAt } from '../../model/sweep/follow-up.ts'
+import { eligibleAt } from '../../model/sweep/quarantine.ts'
 import { deletesOrphans, type SweepMode } from '../../model/settings/sweep.ts'
 import { isIssuedAfter } from '../../model/installation/stop.ts'
 import type { Rewind } from '../../model/sweep/own-identity.ts'
@@ -70,6 +72,7 @@ type Values = Partial<{
   listed_at: number
   outcome: string
   let_pass: null
+  follow_up_at: number | null
 }>
 
 /** Unlocks and reschedules the row. An override is used up only by a sweep that listed, and only if it existed when the sweep began. */
@@ -78,7 +81,9 @@ const reschedule = async (tx: Tx, work: SweepWork, given: Values, failures: numb
   const { let_pass: used, ...values } = given
   // A request that arrived during this sweep needs another one, so the row is due again at once.
   const again = row !== undefined && row.requested_at !== null && row.requested_at !== work.cleanup.requested_at
-  const due = again ? tx.now : nextDue(tx.now, work.settings.intervalMs.value, failures, Math.random(), circuitUntil)
+  const regular = nextDue(tx.now, work.settings.intervalMs.value, failures, Math.random(), circuitUntil)
+  const followUp = Math.max(values.follow_up_at ?? Infinity, circuitUntil ?? 0)
+  const due = again ? tx.now : Math.min(regular, followUp)
   await tx.db
     .updateTable('cleanups')
     .set({ ...values, ...(used === null && row?.let_pass === work.cleanup.let_pass ? { let_pass: null } : {}), ...unlocked(due) })
@@ -89,6 +94,8 @@ const reschedule = async (tx: Tx, work: SweepWork, given: Values, failures: numb
 interface Recorded {
   facts: SweepFacts
   plan: Planned | null
+  /** When the quarantines end that this sweep started; null if it started none. */
+  quarantineEndsAt: number | null
 }
 
 /** The facts that decide a sweep's outcome. Dry runs use this too. */
@@ -209,12 +216,15 @@ const recordInspected = async (
   const eligible = eligibleOrphans(work, inspected.inventory, recorded, tx.now)
   // Backends of one account share its limits, so they plan one at a time.
   await lockScope(tx, inspected.scope)
-  const wait = await orphanWait(tx, work, inspected.scope, inspected.oursInScope)
+  const wait = await orphanWait(tx, work, inspected.scope, inspected.oursInScope, inspected.endedWaits)
   const plan = deletesOrphans(work.settings.mode.value) ? await planOrphans(tx, work, inspected, eligible, sweepId, wait) : null
   await recordWaiting(tx, work, inspected, plan, wait)
   await remindOpen(tx, work)
+  const started = recorded.find(({ quarantine }) => quarantine?.firstSeenAt === inspected.inventory.startedAt)?.quarantine
   return {
     plan,
+    // A listing counts only if it begins after the previous one.
+    quarantineEndsAt: started ? Math.max(eligibleAt(started, work.settings.graceMs.value), tx.now + 1) : null,
     facts: factsOf(inspected, recorded, { eligible: eligible.length, plan, newlyDenied }),
   }
 }
@@ -233,10 +243,10 @@ const apply = async (
     if ((await stillLocked(tx, 'cleanups', [lock])).size === 0) return null
     const mode: SweepMode = work.settings.mode.value
     const sweepId = `sw_${uuidv7Hex(tx.now)}`
-    const { facts, plan } =
+    const { facts, plan, quarantineEndsAt } =
       inspection.kind === 'inspected'
         ? await recordInspected(tx, work, inspection, sweepId, rewinds)
-        : { facts: factsWithout(inspection), plan: null }
+        : { facts: factsWithout(inspection), plan: null, quarantineEndsAt: null }
     if (inspection.kind === 'stranded') await recordAccount(tx, work.cleanup, inspection.reached)
     const ended = sweepOutcome(facts)
     const watermarks: Watermarks = inspection.kind === 'inspected' ? await recordCells(tx, work, inspection, ended) : new Map()
@@ -269,6 +279,15 @@ const apply = async (
     await finishSweep(tx, sweepId, ended.outcome, JSON.stringify(reportOf(inspection, mode, trigger, plan, reported, tx.now, watermarks)))
     const drained =
       inspection.kind === 'inspected' && ended.outcome === 'clean' && isDrained(work, inspection) && (await nothingOpen(tx, work))
+    const followUp = followUpAt({
+      mode,
+      trigger: trigger.reasons.includes('requested') ? 'requested' : 'scheduled',
+      startedAt,
+      intervalMs: work.settings.intervalMs.value,
+      failures: after.failures,
+      plannedAt: work.cleanup.follow_up_at,
+      quarantineEndsAt,
+    })
     if (drained) await dropBackend(tx, work.backend)
     else
       await reschedule(
@@ -280,6 +299,7 @@ const apply = async (
           failures: after.failures,
           listed_at: startedAt,
           outcome: ended.outcome,
+          follow_up_at: followUp,
           ...(inspection.kind === 'inspected' ? { let_pass: null } : {}),
         },
         isDenied ? 0 : after.failures,
@@ -369,6 +389,7 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
     }
     context.log.info({ backend: lock.id, outcome: ended?.outcome ?? 'lost its lock', why: ended?.why ?? [] }, 'sweep ended')
     context.signals.wake('remove')
+    if (work.settings.mode.value === 'approve') context.signals.wake('backstop')
     context.signals.changed(`sweep:${lock.id}`)
   },
 })

@@ -22,6 +22,8 @@ export interface Inspected {
   rechecks: Rechecks
   /** The ids of the findings whose leader a lookup found gone. */
   gone: readonly string[]
+  /** The refs that needed approval, and whose members are all gone or in use again. */
+  endedWaits: readonly string[]
   /** Findings from reads of boxes, whose conflict a repeated read no longer shows. */
   endedConflicts: FindingRow[]
   verdicts: Partial<Record<VerdictReason, number>>

@@ -68,6 +68,7 @@ export const unenrolledWork = async (context: EngineContext, backend: BackendRow
       listed_at: null,
       outcome: null,
       requested_at: null,
+      follow_up_at: null,
       let_pass: null,
       waits_until: null,
       due_at: null,

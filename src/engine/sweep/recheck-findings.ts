@@ -22,27 +22,29 @@ import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
 import type { Recheck, Rechecks } from '../reports/member-snapshot.ts'
 
-const atOnce = 8
+export const atOnce = 8
 /** Later sweeps check the rest. */
-const mostReads = 500
+export const mostReads = 500
 
-type Member = FindingMember & { immutableId: string }
+export type Member = FindingMember & { immutableId: string }
 
 /** The resource's current tags, which may have been changed, place it outside this project, and that verdict opens no finding. */
 const isUnmanaged = ({ verdict }: Classified): boolean =>
   (verdict.kind === 'foreign' || verdict.reason === 'held.other-project') && !reasonOf(verdict.reason).finding
 
-const keyOf = (one: { location?: string; kind?: string; immutableId?: string }): string =>
+export const keyOf = (one: { location?: string; kind?: string; immutableId?: string }): string =>
   `${one.location ?? ''}\n${one.kind ?? ''}\n${one.immutableId ?? ''}`
 
 /** The codes of findings whose ownership a sweep has already verified. */
 const provedCodes: ReadonlySet<string> = new Set(['orphan', 'left-behind'])
 
+type Records = Record<'keys' | 'tokens' | 'bound' | 'boundTokens', Set<string>>
+
 /**
  * The keys (see `keyOf`) and tokens that this project's attempts recorded for these members, and the keys and tokens bound to active instances.
  * An id alone is not an identity.
  */
-const recordsOf = async (session: Session, project: string, scope: string, members: readonly Member[]) => {
+export const recordsOf = async (session: Session, project: string, scope: string, members: readonly Member[]): Promise<Records> => {
   const ids = [...new Set(members.map((one) => one.immutableId))]
   if (ids.length === 0)
     return { keys: new Set<string>(), tokens: new Set<string>(), bound: new Set<string>(), boundTokens: new Set<string>() }
@@ -65,10 +67,9 @@ const recordsOf = async (session: Session, project: string, scope: string, membe
     boundTokens: new Set(active.map((row) => row.token)),
   }
 }
-type Records = Awaited<ReturnType<typeof recordsOf>>
 
 /** A listing skips the machine of an active instance and the companions of its attempt, so they are not missing from it. */
-const isInUse = (member: Member, records: Records, ownerKind: string): boolean =>
+export const isInUse = (member: Member, records: Records, ownerKind: string): boolean =>
   records.bound.has(keyOf(member)) || (member.kind !== ownerKind && records.boundTokens.has(member.fixedAttemptToken ?? ''))
 
 const isManaged = (row: FindingRow, member: Member, records: Records): boolean =>
@@ -87,7 +88,7 @@ const tagChange = ({ ref, installation }: Tags, own: Tags): string | null => {
 }
 
 /** Null: the resource is gone, or another one has its name. */
-const readOne = async (work: SweepWork, scope: string, own: Tags, member: Member, signal: AbortSignal): Promise<Recheck | null> => {
+export const readOne = async (work: SweepWork, scope: string, own: Tags, member: Member, signal: AbortSignal): Promise<Recheck | null> => {
   const { location, kind = '', nativeId, immutableId, facts = {} } = member
   const identity = { scope: scope as ScopeId, location, kind, nativeId, immutableId, facts }
   const unknown = (error: string): Recheck => ({

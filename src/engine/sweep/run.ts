@@ -7,6 +7,7 @@ import { usedLocations } from '../../store/attempts.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { callProvider, unknownOutcome } from '../backends/call.ts'
+import { findEndedWaits } from './ended-waits.ts'
 import { explainUnseen } from './exact-reads.ts'
 import { compareWithLedger } from './expected.ts'
 import { expectationOf } from './sanity-check.ts'
@@ -70,10 +71,11 @@ const classifyListing = async (
   const classified = await withPower(work, listed, signal)
   const vanished = await classifyVanished(context, work, expected, inventory, reads, signal)
   const { rechecks, gone } = await recheckFindings(context, work, scope, inventory, classified, listing.unreported, signal)
+  const endedWaits = await findEndedWaits(context, work, { scope, classified, rechecks }, signal)
   const endedConflicts = await recheckConflicts(context, work, scope, inventory, signal)
   const untracked = await findUntracked(context, work, listing, classified, signal)
   const forReview = await countForReview(context, work, { scope, startedAt: listing.startedAt }, classified)
-  return { inventory, classified, forReview, vanished, untracked, rechecks, gone, endedConflicts, counts, expected }
+  return { inventory, classified, forReview, vanished, untracked, rechecks, gone, endedWaits, endedConflicts, counts, expected }
 }
 
 /** Lists and classifies. Writes nothing. */
@@ -100,7 +102,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     rethrowIfDeferred(error)
     return { kind: 'raised', startedAt: listing.startedAt, error: errorText(error) }
   }
-  const { inventory, classified, forReview, vanished, untracked, rechecks, gone, endedConflicts, counts, expected } = rest
+  const { inventory, classified, forReview, vanished, untracked, rechecks, gone, endedWaits, endedConflicts, counts, expected } = rest
   const verdicts: Inspected['verdicts'] = {}
   for (const { verdict } of classified) verdicts[verdict.reason] = (verdicts[verdict.reason] ?? 0) + 1
   const may = classified.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
@@ -116,6 +118,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     untracked,
     rechecks,
     gone,
+    endedWaits,
     endedConflicts,
     verdicts,
     forReview,

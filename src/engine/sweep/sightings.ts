@@ -1,7 +1,7 @@
 /** Records what a sweep sees of orphans for the keep rule and the backstop's loop: their machine, whether it runs, and saved labels. */
 import { eachBounded } from '../../lib/bounded.ts'
 import type { AttemptId, ScopeId } from '../../model/ids.ts'
-import { keptLookMs, nextLookAt, keepsMachine } from '../../model/keeping/backstop.ts'
+import { keptLookMs, nextLookAt, keepsMachine, reviewMs } from '../../model/keeping/backstop.ts'
 import { hasSavedLabel } from '../../model/keeping/explicit-label.ts'
 import { nextPowerHistory, type Power, type PowerHistory } from '../../model/keeping/record.ts'
 import { isSameMember } from '../../model/removal/identity.ts'
@@ -12,7 +12,7 @@ import { signsOfGroup, type SignBasis } from '../../model/sweep/verdict-protecti
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { recordMembers, updateAttempt } from '../../store/attempts.ts'
 import type { Tx } from '../../store/store.ts'
-import { watchWithin, watchUnlessKept } from '../../store/watch.ts'
+import { startReview, watchWithin, watchUnlessKept } from '../../store/watch.ts'
 import { callProvider, noOutcome } from '../backends/call.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
@@ -92,11 +92,17 @@ const recordLabels = async (tx: Tx, { group, verdict }: Classified, attempt: Att
   await recordMembers(tx, attempt.id as AttemptId, labelled.map(listedIdentity), { cascade: true, isSaved: true, labelledAt: tx.now })
 }
 
-export const recordSightings = async (tx: Tx, { provider, config }: SweepWork, classified: readonly Classified[]): Promise<void> => {
+export const recordSightings = async (
+  tx: Tx,
+  { provider, config, settings }: SweepWork,
+  classified: readonly Classified[],
+): Promise<void> => {
+  const givesTime = settings.mode.value === 'approve' && provider.backstop === 'destroys' && provider.rearm !== undefined
   const basis = { ownerKind: provider.ownerKind, topology: provider.topology?.(config), now: tx.now }
   for (const one of classified) {
     const attempt = attemptOf(one)
     if (attempt && isOrphanedMachine(one)) await recordMachine(tx, one, attempt, basis)
     else if (attempt) await recordLabels(tx, one, attempt)
+    if (attempt && givesTime && one.verdict.kind === 'orphan' && one.group.owner !== null) await startReview(tx, attempt.id, reviewMs)
   }
 }

@@ -94,7 +94,9 @@ const withReadBackstop = (
 ): Outlook => {
   const { backstop } = outlook
   if (!backstop || !keeping || machine === null) return outlook
-  if (keeping.requested.obeysLabel && signs.some((sign) => sign.code === 'keep-label' && idOfSign(sign) === machine.nativeId))
+  // The machine knows of no discard.
+  const labels = findSigns({ ...keeping, discard: null }).filter(({ code }) => code === 'keep-label')
+  if (keeping.requested.obeysLabel && labels.some((sign) => idOfSign(sign) === machine.nativeId))
     return withNotes(
       { ...outlook, backstop: undefined },
       'The machine obeys its keep label itself, so it stays even without a coordinator.',

@@ -45,6 +45,12 @@ export const longestLifetimeSeconds = 365 * 86_400
 /** A freeze covers every machine of an account, so a coordinator that is lost under one must not leave them all billed for a year. */
 const frozenLifetimeSeconds = 7 * 86_400
 
+/** In `approve` mode, a person gets this long to decide about an orphan before its backstop destroys it. It covers a weekend. */
+export const reviewMs = 3 * 86_400_000
+
+/** How long an orphan's backstop must still run for its review, in seconds. */
+export const reviewSeconds = (reviewUntil: number | null, now: number): number => Math.max(0, Math.ceil(((reviewUntil ?? 0) - now) / 1000))
+
 /** How long a held machine's backstop runs: until an hour after the hold's end, and at most a year. */
 export const heldLifetimeSeconds = (holdEnd: number, now: number): number =>
   Math.min(Math.ceil((holdEnd + keptLookMs - now) / 1000), longestLifetimeSeconds)

@@ -30,12 +30,15 @@ const status = (code: string, text: string, tone: ShownStatus['tone'], why?: str
   ...(why ? { why } : {}),
 })
 
+const afterFreeze = 'deleted once the freeze is lifted'
+
 const startedStatus = (outcome: Outcome | undefined, blocks: readonly Block[]): ShownStatus => {
   if (outcome === undefined) return status('unknown', 'unknown', 'warn', 'its removal is not on record')
   const { kind, why } = outcome
   if (kind === 'deleted') return status(kind, 'deleted and verified', 'good')
   if (kind === 'cancelled') return status(kind, kind, 'over', why)
   if (kind === 'unverified') return status(kind, 'not fully deleted', 'warn', why)
+  if (blocks.join() === 'frozen') return status('frozen', 'frozen', 'warn', afterFreeze)
   if (blocks[0] !== undefined) return status(blocks[0], blocks.join(', '), 'warn', kind === 'blocked' ? why : null)
   if (kind === 'blocked') return status(kind, 'deletion blocked', 'warn', why)
   return kind === 'failing' ? status(kind, 'deletion failing', 'bad', why) : status(kind, 'being deleted', 'busy', why)
@@ -71,7 +74,8 @@ export const entryStatus = (plan: PlanState, progress: Progress, blocks: readonl
       return status('outdated', 'outdated', 'over')
     case 'pending':
       if (blocks.includes('held')) return status('held', blocks.join(', '), 'warn', 'skipped unless the hold is lifted')
-      if (blocks.includes('frozen')) return status('frozen', 'frozen', 'warn', 'not deleted until the freeze is lifted')
+      if (blocks.includes('frozen'))
+        return status('frozen', 'frozen', 'warn', plan === 'approved' ? afterFreeze : 'not deleted until the freeze is lifted')
       if (plan === 'waiting') return waitStatus(progress.wait)
       return status('approved', 'approved', 'busy', 'starts after the next complete listing')
   }

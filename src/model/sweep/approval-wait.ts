@@ -10,7 +10,7 @@ export interface ApprovalWait {
   keys: readonly string[]
   /** The highest limits under which the plan has waited. Restoring a lowered limit therefore releases nothing. */
   limits: LimitPolicy
-  /** The refs of the orphans that were found in `approve` mode, or are in a plan that was saved in `report` mode. */
+  /** The refs of the orphans that were found in `approve` mode, planned in `report` mode, or left out of an approval. */
   bound?: readonly string[]
   /** A digest of the targets that the last notification was about. */
   notified?: string

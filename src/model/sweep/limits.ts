@@ -223,7 +223,9 @@ const personText = (entries: readonly PlanEntry[]): string => {
   const bound = entries.length - restarted.length
   return [
     ...(restarted.length > 0 ? [`someone started ${restarted.join(', ')} after a sweep had seen it stopped`] : []),
-    ...(bound > 0 ? [`${counted(bound, 'orphan was', 'orphans were')} found in approve mode or planned in report mode`] : []),
+    ...(bound > 0
+      ? [`${counted(bound, 'orphan was', 'orphans were')} found in approve mode, planned in report mode or left out of an approval`]
+      : []),
   ].join('; ')
 }
 

@@ -66,6 +66,8 @@ export interface PlannedRemoval {
   status?: ShownStatus
   /** When the orphan's backstop stops or destroys it, for display only; missing if it has none. */
   backstop?: string
+  /** Who last cancelled a plan with this orphan, when and why. For display only. */
+  lastCancelled?: string
 }
 
 /** An exact list of resources to delete. Deletion starts after approval. */

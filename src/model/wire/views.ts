@@ -170,6 +170,8 @@ export interface HoldView {
   project: string | null
   reason: string
   createdBy: string
+  /** The owner name of its creator, who may lift it as an approver. */
+  owner?: string
   createdAt: string
   /** null: until removed. */
   until: string | null

@@ -49,6 +49,7 @@ import { minimumVersion } from './0047-minimum-version.ts'
 import { dailyReads } from './0048-daily-reads.ts'
 import { counts } from './0049-counts.ts'
 import { committedCost } from './0050-committed-cost.ts'
+import { orphanDecisions } from './0051-orphan-decisions.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -102,4 +103,5 @@ export const migrations: readonly Migration[] = [
   dailyReads,
   counts,
   committedCost,
+  orphanDecisions,
 ]

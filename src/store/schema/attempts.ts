@@ -73,6 +73,8 @@ export interface AttemptsTable {
   orphan: Generated<string | null>
   /** When the backstop's loop next considers its machine; null: never. */
   watch_at: Generated<number | null>
+  /** Set once, when a sweep in `approve` mode finds its machine orphaned. Its backstop is kept at or after this time. */
+  review_until: Generated<number | null>
   /** When that loop first found a sign that keeps the machine. Null once the sign is lifted and the backstop restored. */
   kept_since: Generated<number | null>
   /** JSON: the native ids that its signs last named, by which `discard` finds the group. */

@@ -292,6 +292,8 @@ export interface HoldsTable {
   project: string | null
   reason: string
   created_by: string
+  /** The creator's `ownerOf`. Null in the holds of older versions and of the system. */
+  owner: string | null
   created_at: number
   until_at: number | null
   removed_at: number | null

@@ -20,6 +20,8 @@ export interface CleanupsTable extends Due {
   /** When the newest listing began. */
   listed_at: number | null
   outcome: string | null
+  /** When the extra sweep is due that ends a quarantine in `approve` mode. */
+  follow_up_at: Generated<number | null>
   /** When an operator requested a sweep. */
   requested_at: number | null
   /** JSON: an operator's one-time override of the inventory sanity check. */

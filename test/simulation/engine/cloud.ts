@@ -48,6 +48,10 @@ export interface Nature {
 export interface LyingCloud {
   provider: Provider
   things: Thing[]
+  /** Every resource that a delete call named, in order. */
+  deleteCalls: ResourceIdentity[]
+  /** Until then, every listing fails on its first page. */
+  failListingsUntil(at: number): void
   /** Stops all faults and delays. */
   calm(): void
   exists(thing: Thing): boolean
@@ -65,6 +69,8 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
   const meddle = makeStrangers(chance, account, now)
   let calmed = false
   let rescued = 0
+  let listingsFailUntil = 0
+  const deleteCalls: ResourceIdentity[] = []
   /** Calls that hang until their connection is cut. */
   const hung: ((error: Error) => void)[] = []
   const hangs = (): Promise<never> => new Promise((_, reject) => hung.push(reject))
@@ -232,6 +238,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
               : { kind: 'denied', permission: `${kind}:list` },
       },
     })
+    if (now() < listingsFailUntil) return yield state('partial', 1)
     // Only resources with a ref, readable or not, are listed.
     const all = things.filter(
       (thing) =>
@@ -273,6 +280,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     find: (ref) => find(ref),
     read: (resource) => read(resource),
     remove: (resource) => {
+      deleteCalls.push(resource)
       const answer = remove(resource)
       const rescues = nature.rescues === true && !calmed && resource.kind === ownerKind
       if (rescues && meddle(chance.of(survivorDeeds))) rescued++
@@ -296,6 +304,10 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
   return {
     provider,
     things,
+    deleteCalls,
+    failListingsUntil(at) {
+      listingsFailUntil = at
+    },
     calm() {
       calmed = true
       for (const thing of things) Object.assign(thing, { readable: true, locked: false })

@@ -11,7 +11,7 @@ it(
   async () => {
     const database = await openWorldDatabase()
     onTestFinished(() => database.close())
-    const totals = { 'needed approval': 0, previewed: 0, found: 0 }
+    const totals = { 'needed approval': 0, 'approved in part': 0, previewed: 0, found: 0 }
     for (let seed = 1; seed <= worlds; seed += 1) {
       const { violations, counts } = await playWorld(database, seed, { ending: 'promises' })
       expect(violations, `seed ${seed}`).toEqual([])

@@ -1,18 +1,27 @@
 /** Holds plans and previews to their word, while an operator changes the mode and reviews, and the faults continue. */
-import { addHold, approvePlan, dropPlan, listPlans, makePlans, removeFreeze, removeHold } from '../../../src/engine/admin/index.ts'
+import { reviewFinding } from '../../../src/engine/admin/sweeps/finding-review.ts'
+import {
+  addFreeze,
+  addHold,
+  approvePlan,
+  dropPlan,
+  listPlans,
+  makePlans,
+  removeFreeze,
+  removeHold,
+} from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
 import { root } from '../../support/engine.ts'
 import { providerName } from './cloud.ts'
 
 const never = new AbortController().signal
-const callsSince = `select distinct r.ref, json_extract(a.body, '$.identity.nativeId') as nativeId from audit a join removals r on r.id = a.removal_id
-  where a.kind = 'intent' and r.cause like 'orphan.%' and a.at >= ?`
-const targetOf = (nativeId) => `${providerName}/here/${nativeId}`
-const needingApproval = (plans) =>
-  plans.flatMap(({ removals }) => removals.flatMap(({ target, status }) => (status.text === 'needs approval' ? [target] : [])))
+const needsApproval = ({ status }) => status.text === 'needs approval'
+/** A native id can be used again, but not under the same ref. */
+const keyOf = ({ ref, target }) => `${ref} ${target}`
 
-const checkApprovals = async ({ chance, crew, database, watch, settings, users, people, now, wait, drain, count }, context) => {
+/** The oracle is the cloud's list of delete calls. It knows only what the plans have shown, and what was approved. */
+const checkApprovals = async ({ chance, cloud, crew, database, watch, settings, users, people, now, wait, drain, count }, context) => {
   const ask = async (request) => {
     crew.ask(
       ({ engine }) => request(engine.context),
@@ -20,51 +29,69 @@ const checkApprovals = async ({ chance, crew, database, watch, settings, users, 
     )
     await drain()
   }
-  /** What a plan saved outside delete mode has promised, until someone approves it. */
   const promised = new Set()
+  const approved = new Set()
   const plans = () => listPlans(context, root, { state: 'waiting', limit: 100 })
   const anyPlan = async () => chance.of([undefined, ...(await plans())])
+  const approve = async (choose) => {
+    const plan = await anyPlan()
+    if (!plan) return
+    const entries = choose(plan.removals)
+    for (const entry of entries) approved.add(keyOf(entry))
+    const only = entries === plan.removals ? undefined : entries.map(({ target }) => target)
+    await ask(async (own) => {
+      await approvePlan(own, root, plan.id, 'seen', only)
+      if (only === undefined || plan.removals.length === 1) return
+      count('approved in part')
+      for (const entry of plan.removals) promised.add(keyOf(entry))
+    })
+  }
   const actions = {
     async mode() {
       settings.mode = chance.of(['report', 'approve', 'delete', 'delete'])
     },
     async leak() {
-      users.create(2)
+      users.create(3)
       await wait(10_000, false)
       people.abandon()
     },
-    plan: () =>
-      ask(async (own) => {
-        const { mode } = settings
-        const made = await makePlans(own, root, {}, never)
-        if (mode !== 'delete' && mode === settings.mode) for (const target of needingApproval(made)) promised.add(target)
-      }),
-    async approve() {
-      const plan = await anyPlan()
-      for (const { target } of plan?.removals ?? []) promised.delete(target)
-      if (plan) await ask((own) => approvePlan(own, root, plan.id, 'seen'))
-    },
+    plan: () => ask((own) => makePlans(own, root, {}, never)),
+    approve: () => approve((entries) => entries),
+    approveOne: () => approve((entries) => [chance.of(entries)]),
     async cancel() {
       const plan = await anyPlan()
       if (plan) await ask((own) => dropPlan(own, root, plan.id, 'not now'))
     },
+    async resolve() {
+      for (const { id } of database.rows("select id from findings where code = 'orphan' and state = 'open' order by target_id"))
+        await ask((own) => reviewFinding(own, root, id, { action: 'resolve', reason: 'seen' }))
+      if (chance.chance(70)) cloud.failListingsUntil(now() + 75_000)
+    },
+    freeze: () => ask((own) => (chance.chance(40) ? addFreeze(own, root, { reason: 'wait' }) : removeFreeze(own, root, '*'))),
   }
   await ask((own) => removeFreeze(own, root, '*'))
   settings.mode = chance.of(['report', 'approve'])
   await actions.leak()
   await wait(130_000, false)
-  for (let left = 12; left > 0; left -= 1) {
-    await actions[chance.weighted({ mode: 4, leak: 1, plan: 4, approve: 1, cancel: 1 })]()
-    const approved = (await listPlans(context, root, { limit: 100 })).filter(({ approvedAt }) => approvedAt !== null)
-    const allowed = new Set(approved.flatMap(({ removals }) => removals.map(({ target }) => target)))
-    const waiting = new Set([...promised, ...needingApproval(await plans())].filter((target) => !allowed.has(target)))
-    const since = now()
+  const round = async () => {
+    for (const entry of (await plans()).flatMap(({ removals }) => removals.filter(needsApproval))) promised.add(keyOf(entry))
+    const waiting = promised.difference(approved)
+    const before = cloud.deleteCalls.length
     await wait(75_000, false)
-    for (const { nativeId } of database.rows(callsSince, since + 1))
-      if (waiting.has(targetOf(nativeId)))
-        watch.violations.push({ invariant: 'approval', what: `${nativeId} needed approval, and was deleted` })
+    for (const { immutableId, nativeId } of cloud.deleteCalls.slice(before)) {
+      const called = { ref: cloud.byImmutableId(immutableId)?.tags.ref, target: `${providerName}/here/${nativeId}` }
+      if (waiting.has(keyOf(called))) watch.violations.push({ invariant: 'approval', what: `${nativeId} needed approval, and was deleted` })
+    }
     count('needed approval', settings.mode === 'delete' ? waiting.size : 0)
   }
+  for (let left = 12; left > 0; left -= 1) {
+    await actions[chance.weighted({ mode: 3, leak: 1, plan: 4, approve: 1, approveOne: 2, cancel: 1, resolve: 2, freeze: 1 })]()
+    await round()
+  }
+  // Whatever has lost its need for approval is deleted now.
+  settings.mode = 'delete'
+  await ask((own) => removeFreeze(own, root, '*'))
+  for (let left = 5; left > 0; left -= 1) await round()
 }
 
 const tables = ['holds', 'leases', 'instances', 'removals', 'events', 'audit']

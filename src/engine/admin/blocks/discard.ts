@@ -27,6 +27,10 @@ import { isInUse, type Watched } from '../../groups/watched.ts'
 import { auditOperator, requireReason } from '../../operator-audit.ts'
 import { event, leaseTarget } from '../../record.ts'
 import { backstopPolicyOf } from '../../sweep/load.ts'
+import { deletesOrphans } from '../../../model/settings/sweep.ts'
+import { approvalMarks } from '../../../model/sweep/approval-wait.ts'
+import { loadWait } from '../../sweep/approval-wait.ts'
+import { orphanLimits } from '../../sweep/load.ts'
 
 const refOf = (found: Named): { ref: string | undefined; attemptId: string | null } => {
   if (found.kind === 'owner') return { ref: found.ref, attemptId: found.attemptId ?? null }
@@ -101,6 +105,23 @@ const problemView = ({ member, why, lost }: OwnershipProblem, remedy: string, di
   discardable,
 })
 
+/** A discard lifts signs, and approves no plan. Null if sweeps then delete the orphan by themselves. */
+const orphanWarning = async (
+  context: EngineContext,
+  { provider, attempt }: Subject['group'],
+  name: string,
+  manual: string,
+): Promise<string | null> => {
+  const mode = context.sweepSettings(provider.name).mode.value
+  const place = { project: attempt.project, backend: attempt.backend, scope: attempt.scope }
+  const wait = await context.store.read((session) => loadWait(session, place, orphanLimits(context)))
+  const { awaitsApproval, isBound } = approvalMarks(wait, mode)(attempt.ref)
+  const needsApproval = awaitsApproval || isBound || attempt.power === 'restarted'
+  if (!deletesOrphans(mode))
+    return `sweep mode "${mode}" will not delete ${name}. Use ${needsApproval ? 'approve mode and approve its plan' : 'delete mode'} within a day, or ${manual}`
+  return needsApproval ? `sweep mode "${mode}" deletes ${name} only if you also approve its plan within a day; see "leasehold plans"` : null
+}
+
 /** @returns also the keys that the discard records */
 const readSigns = async (
   context: EngineContext,
@@ -130,7 +151,7 @@ const readSigns = async (
   const owner = ownerAndDeadline({ owner: machine, members: keeping.members }, backstopPolicyOf(group.provider))
   const withOwner = (sign: Sign): Sign => (sign.code === 'newer-than-backup' ? { ...sign, detail: `${sign.detail} (${owner})` } : sign)
   const isOrphan = standing === 'orphan' && (group.removal === undefined || group.removal.row.state === 'gave-up')
-  const mode = context.sweepSettings(group.provider.name).mode.value
+  const warning = isOrphan ? await orphanWarning(context, group, name, manualRemedy(group, keeping)) : null
   const view = {
     instanceID: attempt.instance_id,
     name,
@@ -148,13 +169,7 @@ const readSigns = async (
     deletes,
     fingerprint: sha256(JSON.stringify([attempt.id, resources.map(identityKey).toSorted(), keys.toSorted(), deletes.toSorted()])),
     isOrphan,
-    ...(isOrphan &&
-      mode !== 'delete' && {
-        warning:
-          mode === 'approve'
-            ? `sweep mode "approve" deletes ${name} only if you also approve its plan within a day; see "leasehold plans"`
-            : `sweep mode "${mode}" will not delete ${name}. Use delete mode within a day, or ${manualRemedy(group, keeping)}`,
-      }),
+    ...(warning !== null && { warning }),
   }
   return { keys, view }
 }
@@ -178,7 +193,7 @@ const requireEveryOwner = async ({ store }: EngineContext, actor: Actor, { group
 
 /**
  * Overrides exactly the signs and lost tags that the fingerprint names, for a day. The removal path still verifies the rest of the
- * ownership, and obeys any other sign. For an orphan in `delete` mode, this requests the sweep that starts its quarantine.
+ * ownership, and obeys any other sign. For an orphan that sweeps may delete, this requests the sweep that starts its quarantine.
  * @throws LeaseholdError forbidden, not_found, bad_request, backend_unavailable, removal_changed
  */
 export const discardKept = async (
@@ -209,7 +224,8 @@ export const discardKept = async (
     const discard = withDiscarded(discardOf(attempt), keys, tx.now)
     await updateAttempt(tx, attempt.id, { discard: JSON.stringify(discard) })
     if (removal) await wakeRow(tx, 'removals', removal.row.id)
-    if (view.isOrphan && view.warning === undefined) await requestSweepOf(tx, [{ project: attempt.project, name: attempt.backend }])
+    if (view.isOrphan && deletesOrphans(context.sweepSettings(group.provider.name).mode.value))
+      await requestSweepOf(tx, [{ project: attempt.project, name: attempt.backend }])
     const about = { project: attempt.project, scope: attempt.scope, ref: attempt.ref, ...(removal ? { removalId: removal.row.id } : {}) }
     await auditOperator(tx, actor, about, { action: 'discard', members: view.members, signs: texts, fingerprint: view.fingerprint, reason })
     const targets = [...(lease ? [leaseTarget(lease)] : []), { type: 'instance', id: attempt.instance_id, name: view.name }]

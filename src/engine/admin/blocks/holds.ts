@@ -10,7 +10,7 @@ import { findInstance, unleasedByName } from '../../../store/instances.ts'
 import { findProject } from '../../../store/projects.ts'
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Tx } from '../../../store/store.ts'
-import { requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
+import { ownerOf, requireFull, seesProject, type Actor } from '../../actor.ts'
 import { endOfHold, postponeForHold, restoreAfterHold, shortfallFields } from '../../backstop/warnings.ts'
 import type { EngineContext } from '../../context.ts'
 import { findRecorded, findResource } from '../../explain/find-resource.ts'
@@ -21,6 +21,7 @@ import { event, type Target } from '../../record.ts'
 import { tooLateWarning } from './hold-late.ts'
 import { heldNames } from './hold-names.ts'
 import { ownersOf, type Ownership } from './hold-owner.ts'
+import { requireHolder, requireMayHold, requireMayLift } from './hold-role.ts'
 import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
 import { uncoveredWarnings } from './hold-uncovered.ts'
 import { auditOperator } from '../../operator-audit.ts'
@@ -43,6 +44,7 @@ const holdView = (row: HoldRow): HoldView => ({
   project: row.project,
   reason: row.reason,
   createdBy: row.created_by,
+  ...(row.owner !== null && { owner: row.owner }),
   createdAt: iso(row.created_at),
   until: isoOrNull(row.until_at),
   removedAt: isoOrNull(row.removed_at),
@@ -128,11 +130,12 @@ const withMeaning = async (context: EngineContext, actor: Actor, given: HoldInpu
  * @throws LeaseholdError forbidden, not_found, bad_request
  */
 export const addHold = async (context: EngineContext, actor: Actor, given: HoldInput): Promise<HoldView> => {
-  requireOperator(actor)
+  requireHolder(actor)
   const input = await withMeaning(context, actor, given)
   const reason = input.reason.trim()
   if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is shown wherever the hold blocks a removal')
   const name = input.targetType === 'resource' ? parseResourceName(input.targetID) : null
+  await context.store.read((session) => requireMayHold(session, actor, input.targetID, name))
   // The error lists the locations of all projects, so only global operators get it. Others can hold only their own resources anyway.
   if (name !== null && actor.project === null) await requireLocation(context, name)
   const ownership: Ownership = name === null ? { owners: [], exists: false } : await ownersOf(context, actor, input.targetID, name)
@@ -149,6 +152,7 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
       project: target.project,
       reason,
       created_by: actor.name,
+      owner: ownerOf(actor),
       until_at: until,
     })
     await appendEvents(tx, [
@@ -221,7 +225,7 @@ const holdIdOf = async (tx: Tx, actor: Actor, key: string): Promise<string> => {
  * @throws LeaseholdError forbidden, not_found
  */
 export const removeHold = async (context: EngineContext, actor: Actor, given: string, reason?: string): Promise<HoldView> => {
-  requireOperator(actor)
+  requireHolder(actor)
   const isKnown = (await context.store.write((tx) => holdIdOf(tx, actor, given))).startsWith('hd_')
   // Only the provider knows the present name of a container that was renamed.
   const found = isKnown ? null : await findResource(context, actor, given, new AbortController().signal).catch(() => null)
@@ -232,6 +236,7 @@ export const removeHold = async (context: EngineContext, actor: Actor, given: st
     const visible = hold !== undefined && (actor.project === null || hold.project === actor.project)
     if (!visible)
       throw new LeaseholdError('not_found', `hold "${id}" was not found, or this token cannot read it; see "leasehold hold list"`)
+    requireMayLift(actor, hold)
     if (hold.removed_at !== null) return hold
     await remove(tx, id, actor.name)
     await appendEvents(tx, [

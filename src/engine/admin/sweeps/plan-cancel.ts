@@ -4,6 +4,7 @@ import type { PlanView } from '../../../model/wire/index.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { restartQuarantineOf } from '../../../store/findings.ts'
 import { lockPlan, type PlanRow } from '../../../store/plans.ts'
+import type { RemovalRow } from '../../../store/removals.ts'
 import { lockScope } from '../../../store/scopes.ts'
 import type { Tx } from '../../../store/store.ts'
 import { requireApprover, type Actor } from '../../actor.ts'
@@ -21,7 +22,14 @@ import { noProject, projectOf } from '../../../model/sweep/plans.ts'
 const atOnce = 4
 
 /** Drops the pending entries, so that no sweep starts them. */
-const settle = async (tx: Tx, actor: Actor, row: PlanRow, waiting: readonly string[], untouched: number, reason: string): Promise<void> => {
+const settle = async (
+  tx: Tx,
+  actor: Actor,
+  row: PlanRow,
+  waiting: readonly string[],
+  untouched: readonly RemovalRow[],
+  reason: string,
+): Promise<void> => {
   const pending = new Set(JSON.parse(row.pending) as string[])
   const by = `${actor.name}: ${reason}`
   const dropped = [
@@ -41,8 +49,11 @@ const settle = async (tx: Tx, actor: Actor, row: PlanRow, waiting: readonly stri
   await restartQuarantineOf(tx, ids)
   // The next sweep reports any plan that is then waiting.
   if (row.state === 'waiting') await resolveAbout(tx, 'backend', [`${row.project}/${row.backend}`], 'plan-waiting')
-  const payload = { pending: pending.size, begun: untouched, reason }
-  await appendEvents(tx, [event(tx, 'plan.dropped', payload, { project: projectOf(row), actor: actor.name, targets: planTargets(row) })])
+  const payload = { pending: pending.size, begun: untouched.length, reason }
+  const closed = new Set<string>(untouched.map(({ ref }) => ref))
+  const orphans = row.project === noProject ? [] : entriesOf(row).filter(({ target, ref }) => pending.has(target) || closed.has(ref))
+  const targets = [...planTargets(row), ...orphans.map(({ target, name }) => ({ type: 'resource', id: target, name }))]
+  await appendEvents(tx, [event(tx, 'plan.dropped', payload, { project: projectOf(row), actor: actor.name, targets })])
   const about = { project: projectOf(row), scope: row.scope }
   await auditOperator(tx, actor, about, {
     action: 'drop-plan',
@@ -81,7 +92,7 @@ export const dropPlan = async (context: EngineContext, actor: Actor, key: string
     // A plan of an earlier version is the only record that its resources need approval.
     const wait = await loadWait(tx, row, row.project === noProject ? context.limits : orphanLimits(context))
     await saveWait(tx, row, wait)
-    await settle(tx, actor, row, [...wait.keys, ...(wait.bound ?? [])], untouched.length, why)
+    await settle(tx, actor, row, [...wait.keys, ...(wait.bound ?? [])], untouched, why)
     return untouched.map((one) => one.id)
   })
   await eachBounded(began, atOnce, async (removal) => {

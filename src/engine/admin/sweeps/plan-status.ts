@@ -94,6 +94,19 @@ export const isOutdated = (plan: PlanRow): boolean =>
 
 const deletes = ({ state }: RemovalRow): boolean => state === 'gone' || isOpenRemoval(state)
 
+/** The targets of pending entries that a sweep has since seen changed or protected, so that an approval would skip them. */
+const changedTargets = async (session: Session, plan: PlanRow, pending: readonly PlannedRemoval[]): Promise<Set<string>> => {
+  const shown = new Map(pending.map(({ target, fingerprint }) => [target, fingerprint]))
+  const findings = plan.project === noProject ? [] : await rowsIn(session, 'findings', 'target_id', [...shown.keys()])
+  const hasChanged = (row: FindingRow): boolean => {
+    const { verdict, unlisted } = readEvidence(row)
+    if (row.code === 'protected') return verdict?.reason !== 'protected.hold'
+    return row.code === 'orphan' && unlisted === undefined && row.fingerprint !== shown.get(row.target_id)
+  }
+  const own = findings.filter((row) => row.state === 'open' && row.scope === plan.scope && row.project === plan.project)
+  return new Set(own.filter(hasChanged).map((row) => row.target_id))
+}
+
 export type EntryWithStatus = PlannedRemoval & { status: ShownStatus }
 
 /** @returns with the findings of the entries */
@@ -117,6 +130,11 @@ export const entriesWithStatus = async (
   const blocks = await readBlocks(session, plan, await readObstacles(session, now))
   const waitOf = await readWaits(session, context, plan, now)
   const outdated = isOutdated(plan)
+  const changed = await changedTargets(
+    session,
+    plan,
+    others.filter(({ target }) => pending.has(target)),
+  )
   const progressOf = (entry: PlannedRemoval): Progress => {
     const { target } = entry
     if (isStarted(entry)) return { kind: 'started', outcome: outcomes.get(target) }
@@ -127,6 +145,7 @@ export const entriesWithStatus = async (
     const { goneAt, needsPerson } = evidence.get(entry.findingID) ?? {}
     if (goneAt !== undefined) return { kind: 'vanished', at: goneAt }
     if (drop) return { kind: outdated ? 'outdated' : 'changed' }
+    if (changed.has(target)) return { kind: 'changed' }
     return { kind: 'pending', wait: entry.restarted || needsPerson ? { for: 'approval' } : waitOf(entry) }
   }
   const entries = all.map((entry) => ({ ...entry, status: entryStatus(plan.state, progressOf(entry), blocks.get(entry.target) ?? []) }))

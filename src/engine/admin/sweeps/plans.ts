@@ -6,9 +6,9 @@ import { LeaseholdError } from '../../../model/errors.ts'
 import { allowedPerPlan, mostApprovable, planId, shortPlanId, type PlanEntry } from '../../../model/sweep/limits.ts'
 import { blockedBy, blockingHold } from '../../../model/removal/blocks.ts'
 import type { PlanView } from '../../../model/wire/index.ts'
-import { appendEvents, lastEventAbout } from '../../../store/events.ts'
+import { appendEvents } from '../../../store/events.ts'
 import { listPlans as list, lockPlan, planById, plansByPrefix, type PlanRow } from '../../../store/plans.ts'
-import type { Session } from '../../../store/store.ts'
+import type { Session, Tx } from '../../../store/store.ts'
 import { ownerOf, requireApprover, requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../reports/validate-filters.ts'
@@ -32,6 +32,8 @@ import { isDeletedByPlan, planStatus } from '../../../model/status/plan.ts'
 import { orphanBackstops } from '../../explain/orphan-backstops.ts'
 import { deletesOrphans } from '../../../model/settings/sweep.ts'
 import { untouchedByPlan } from '../leases/removal-review.ts'
+import { lastCancellations, lastCancelledOf } from './plan-history.ts'
+import { splitPlan } from './plan-split.ts'
 import { entriesWithStatus, isOutdated, type EntryWithStatus } from './plan-status.ts'
 
 const atOnce = 4
@@ -70,14 +72,6 @@ const successorOf = async (session: Session, row: PlanRow): Promise<Successor> =
   return { warning: `this plan is outdated, and shows its resources as they were; ${next}`, ...(current && { successorID: current.id }) }
 }
 
-/** A cancelled plan returns under the same id, so only its events tell of that. */
-const lastCancelledOf = async (session: Session, row: PlanRow): Promise<Pick<PlanView, 'lastCancelled'>> => {
-  const last = row.state === 'waiting' ? await lastEventAbout(session, row.id, 'plan.dropped') : undefined
-  if (last === undefined) return {}
-  const { reason } = JSON.parse(last.payload) as { reason: string }
-  return { lastCancelled: `last cancelled by ${last.actor} at ${iso(last.at)}: ${reason}` }
-}
-
 const namedViews = async (context: EngineContext, rows: readonly PlanRow[]): Promise<PlanView[]> => {
   const now = await context.store.now()
   return context.store.read(async (session) => {
@@ -85,10 +79,13 @@ const namedViews = async (context: EngineContext, rows: readonly PlanRow[]): Pro
     for (const row of rows) {
       const madeByName = await ownerNameOf(session, row.made_by)
       const { entries, findings } = await entriesWithStatus(session, context, row, now)
-      const backstops = await orphanBackstops(session, context, findings, now)
+      const approved = new Set(row.state === 'approved' ? entries.filter(isDeletedByPlan).map(({ target }) => target) : [])
+      const backstops = await orphanBackstops(session, context, findings, now, approved)
+      const cancellations = await lastCancellations(session, row)
       const removals = entries.map((entry) => {
         const backstop = backstops.get(entry.findingID ?? '')
-        return backstop === undefined ? entry : { ...entry, backstop }
+        const lastCancelled = cancellations.get(entry.target)
+        return { ...entry, ...(backstop && { backstop }), ...(lastCancelled && { lastCancelled }) }
       })
       const status = planStatus(
         row.state,
@@ -235,22 +232,47 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
   ].join('; ')
 }
 
+/** @returns its entries, without those that went in another way @throws LeaseholdError plan_not_waiting */
+const requireApprovable = async (
+  tx: Tx,
+  context: EngineContext,
+  actor: Actor,
+  row: PlanRow,
+  shownId: string,
+): Promise<EntryWithStatus[]> => {
+  const removals = (await entriesWithStatus(tx, context, row, tx.now)).entries.filter(({ status }) => status.code !== 'elsewhere')
+  const which = row.id === shownId ? 'each entry' : 'each chosen entry'
+  const nothingLeft = `nothing is left to approve: ${which} is held, has changed or went in another way; see "leasehold plans ${shortPlanId(shownId)}"`
+  const refusal = (await successorOf(tx, row)).warning ?? obstacle(context, actor, row, removals)
+  const why = refusal ?? (removals.some(isDeletedByPlan) ? null : nothingLeft)
+  if (why !== null) throw new LeaseholdError('plan_not_waiting', `plan ${shortPlanId(shownId)}: ${why}`)
+  return removals
+}
+
 /**
  * Requests a sweep, which starts exactly the plan's entries and drops those that have changed.
+ * @param only approves just these entries, as a plan of their own
  * @throws LeaseholdError forbidden, not_found, bad_request, plan_not_waiting
  */
-export const approvePlan = async (context: EngineContext, actor: Actor, key: string, reason: string): Promise<PlanView> => {
+export const approvePlan = async (
+  context: EngineContext,
+  actor: Actor,
+  key: string,
+  reason: string,
+  only?: readonly string[],
+): Promise<PlanView> => {
   requireApprover(actor)
   requireReason(reason)
-  const { id } = await context.store.read((session) => resolvePlan(session, actor, key))
+  const known = await context.store.read((session) => resolvePlan(session, actor, key))
   const approved = await context.store.write(async (tx) => {
-    const row = await lockPlan(tx, id)
-    if (!row) throw planNotFound(key)
-    const removals = (await entriesWithStatus(tx, context, row, tx.now)).entries.filter(({ status }) => status.code !== 'elsewhere')
-    const nothingLeft = `nothing is left to approve: each entry is held or went in another way; see "leasehold plans ${shortPlanId(id)}"`
-    const refusal = (await successorOf(tx, row)).warning ?? obstacle(context, actor, row, removals)
-    const why = refusal ?? (removals.some(isDeletedByPlan) ? null : nothingLeft)
-    if (why !== null) throw new LeaseholdError('plan_not_waiting', `plan ${shortPlanId(id)}: ${why}`)
+    // Sweeps of the account take the same lock to plan.
+    if (only) await lockScope(tx, known.scope)
+    const shown = await lockPlan(tx, known.id)
+    if (!shown) throw planNotFound(key)
+    const whole = await requireApprovable(tx, context, actor, shown, shown.id)
+    const row = only ? await splitPlan(tx, context, shown, only) : shown
+    const removals = row === shown ? whole : await requireApprovable(tx, context, actor, row, shown.id)
+    const { id } = row
     await tx.db
       .updateTable('plans')
       .set({ state: 'approved', approved_by: actor.name, approved_at: tx.now, approval_reason: reason })
@@ -258,7 +280,7 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
       .execute()
     const backendId = `${row.project}/${row.backend}`
     const finding = await openAbout(tx, 'plan-waiting', 'backend', backendId)
-    if (finding && readEvidenceOf('plan-waiting', finding).plan === id) await resolveAbout(tx, 'backend', [backendId], 'plan-waiting')
+    if (finding && readEvidenceOf('plan-waiting', finding).plan === shown.id) await resolveAbout(tx, 'backend', [backendId], 'plan-waiting')
     const payload = { removals: removals.length, reason }
     await appendEvents(tx, [event(tx, 'plan.approved', payload, { project: projectOf(row), actor: actor.name, targets: planTargets(row) })])
     await auditOperator(
