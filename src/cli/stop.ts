@@ -24,6 +24,12 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 
+const reasonText = (given: string): string => {
+  const reason = given.trim()
+  if (reason === '' || reason.length > 500) throw usageError('--reason must have 1 to 500 characters; shorten or omit it')
+  return reason
+}
+
 export const define = (command: Command, cli: Cli): void => {
   withSeveralLeases(command)
     .description(
@@ -34,6 +40,7 @@ export const define = (command: Command, cli: Cli): void => {
     .addOption(new Option('--retain', 'release the lease but keep its box until a later "leasehold stop"').conflicts('delete'))
     .option('--delete', 'delete the box (default)')
     .option('--reclaim', "release another repository's lease; without it, direct mode and --reuse refuse, and a coordinator's stop warns")
+    .option('--reason <text>', 'why, for the receipt', reasonText)
     .option('--no-wait', 'do not wait for the deletion to be verified')
     .option('--wait-timeout <duration>', 'how long to wait (default 30s, or 10m on a cloud)', positiveDuration)
   withJson(withConnection(command))
@@ -49,6 +56,7 @@ interface StopFlags extends Flags {
   retain?: true
   reclaim?: true
   reuse?: string
+  reason?: string
   wait?: boolean
   /** In ms. */
   waitTimeout?: number
@@ -70,6 +78,7 @@ const stop = async (cli: Cli, flags: StopFlags, identifier: string): Promise<voi
     box: flags.retain ? 'retain' : 'delete',
     ifInUse: flags.reuse === undefined ? 'release' : 'leave',
     reclaim: flags.reclaim === true,
+    reason: flags.reason,
     wait: 'verified',
     waitMs: flags.wait === false ? 0 : flags.waitTimeout,
     onRetry: (lease) => cli.warn(retryText(lease)),
@@ -77,6 +86,8 @@ const stop = async (cli: Cli, flags: StopFlags, identifier: string): Promise<voi
   const outcome = await (flags.retain ? releasing : cli.waiting(flags, `Deleting the box of ${handle.lease.id}`, releasing))
   if (outcome.code === 'in_use') throw usageError(outcome.why)
   if (unsaved !== null) cli.warn(unsaved)
+  for (const target of outcome.lease.duplicates ?? [])
+    cli.warn(`another machine of this lease still runs, and a stop does not delete it: see ${whyCommand(target)}`)
   const proof = outcome.code === 'deleted' ? await reportProof(cli, handle) : ''
   cli.show(flags, outcome.lease, (lease) => briefText(outcome, flags, proof) ?? describeLease(cli, lease))
   if (!flags.retain && outcome.code !== 'deleted') reportUnfinished(cli, handle, outcome, flags)

@@ -27,7 +27,7 @@ export interface Released {
 export const releaseLease = async (
   client: Client,
   identifier: string,
-  body: { delete?: boolean; reclaim?: boolean },
+  body: { delete?: boolean; reclaim?: boolean; reason?: string },
   options: CallOptions = patiently,
 ): Promise<Released> => (await client.call<Released>('POST', `${leasePath(identifier)}/release`, { ...options, body })).body
 

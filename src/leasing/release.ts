@@ -30,6 +30,8 @@ export interface ReleaseOptions {
   reclaim?: boolean
   /** `if-needed` waits only if nothing else would finish the deletion. `verified` also waits for what a coordinator would verify later. */
   wait: 'verified' | 'always' | 'if-needed' | 'never'
+  /** For the receipt. */
+  reason?: string | undefined
   /** Default: `proofMs`. */
   waitMs?: number | undefined
   /** Ends the wait. */
@@ -98,10 +100,10 @@ const unlessProtected = ({ keeper }: Holder, lease: LeaseView, options: ReleaseO
 /** It is safe to repeat. @throws if the lease may still be active */
 export const release = async (holder: Holder, before: LeaseView, options: ReleaseOptions): Promise<ReleaseOutcome> => {
   const { client, direct, claims, keeper, reporter } = holder
-  const { box, ifInUse, reclaim, wait } = options
+  const { box, ifInUse, reclaim, wait, reason } = options
   const waits = box !== 'retain' && (wait === 'if-needed' ? direct !== undefined && isCloud(before.provider) : wait !== 'never')
   const directly = { ifInUse, reclaim: reclaim === true, inBackground: wait === 'never' || options.waitMs === 0 }
-  const body = { ...(box !== 'as-leased' && { delete: box === 'delete' }), ...(direct && directly) }
+  const body = { ...(box !== 'as-leased' && { delete: box === 'delete' }), ...(reason && { reason }), ...(direct && directly) }
   const { folder } = claims.privateFiles(before.id)
   const send = (): Promise<Released> => {
     // Another caller's command may be running on the shared connection.

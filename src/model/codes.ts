@@ -42,13 +42,10 @@ export const eventCodes = {
   'lease.active': entry<{ cloudId: string; adopted: boolean }>('info', (p) =>
     p.adopted ? `Box ${p.cloudId} rediscovered after an interruption and adopted` : `Box ${p.cloudId} ready`,
   ),
-  'lease.released': entry<{ retained: boolean; returned?: boolean }>('info', (p) =>
-    p.returned === true
-      ? 'Lease released, box to be wiped for its fleet'
-      : p.retained
-        ? 'Lease released, box retained'
-        : 'Lease released, box to be deleted',
-  ),
+  'lease.released': entry<{ retained: boolean; returned?: boolean; reason?: string }>('info', (p) => {
+    const fate = p.retained ? 'retained' : 'to be deleted'
+    return `Lease released, box ${p.returned ? 'to be wiped for its fleet' : fate}${p.reason ? `: ${p.reason}` : ''}`
+  }),
   'lease.extended': entry<{ bySeconds: number; ttlSeconds: number; endsAt: string }>(
     'info',
     (p) => `TTL extended by ${p.bySeconds} s, to ${p.endsAt}`,

@@ -197,3 +197,16 @@ export const machinesNamed = async (session: Session, project: string | null, ke
     and (subject in ${named} or instance_id in ${named} or resource_key in ${named})`
   return (await query.execute(session.db)).rows
 }
+
+/** The machines of these attempts that a sweep has listed, and that are not their instance's own, as resource keys by instance. */
+export const listedDuplicates = async (
+  session: Session,
+  attempts: readonly { id: string; instance_id: string }[],
+): Promise<Map<string, string[]>> => {
+  if (attempts.length === 0) return new Map()
+  const ids = attempts.map(({ id }) => id)
+  const query = sql<{ instance_id: string; target: string }>`select a.instance_id, o.target from ${orphaned(null)}
+    and o.attempt_id in ${among(session, ids)} order by o.target`
+  const byInstance = Map.groupBy((await query.execute(session.db)).rows, (row) => row.instance_id)
+  return new Map([...byInstance].map(([id, rows]) => [id, rows.map(({ target }) => target)]))
+}

@@ -32,7 +32,7 @@ it('a replica of 0.11 in delete mode deletes the chosen orphan, and not the othe
     await advance(store, 2000)
     await post('sweeps', { backend: 'sim' })
   }
-  await post('backends', { name: 'sim', provider: 'simulated', config: { group: 'machine', createDeadlineSeconds: 1, marginSeconds: 1 } })
+  await post('backends', { name: 'sim', provider: 'simulated', config: { group: 'machine', createDeadlineSeconds: 1 } })
   const leak = async () => {
     const anywhere = { page: null, location: null, kind: null }
     cloud.addFault({ operation: 'create', effect: 'error-after', count: 1, lengthMs: null, ...anywhere })

@@ -229,6 +229,8 @@ export const ReceiptRemoval = component(
     causeText: text(),
     orderedBy: textOrNull({ description: 'A token’s name, or `system`; null: not recorded.' }),
     orderedAt: time(),
+    reason: may(text({ description: 'The reason that was given with the stop.' })),
+    leaseOwner: may(text()),
     resources: Type.Array(ref(ReceiptResource)),
     found,
     calls: Type.Array(ReceiptCall),

@@ -174,6 +174,12 @@ export const Lease = component(
       description: 'When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be.',
     }),
     held: may(flag({ description: 'For a live lease that a hold or freeze protects from deletion beyond its TTL.' })),
+    duplicates: may(
+      Type.Array(text(), {
+        description:
+          'Machines that its failed creates left, and that a sweep has listed, as `provider/location/native-id`. A release does not delete them.',
+      }),
+    ),
     machineType: may(text({ description: 'The type that the machine has, on a provider with types.' })),
     fallbackFrom: may(text({ description: "On Hetzner, the backend's first type if it was not available, and the machine has another." })),
     forecast: may(described(ref(Forecast), 'Only in a list with `forecast=true`, for a lease whose machine runs.')),
@@ -351,6 +357,7 @@ export const releaseBody = closed({
     }),
   ),
   expectedProvider: may(textOrNull(provider)),
+  reason: may(textOrNull({ minLength: 1, maxLength: 500, description: 'Shown in the event and the receipt.' })),
 })
 export const adminReleaseBody = closed({ delete: may(flagOrNull({ description: 'The same as in a release by the lease holder.' })) })
 

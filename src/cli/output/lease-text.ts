@@ -95,8 +95,8 @@ export const backstopWarning = ({ destroyedAt, cloudID }: LeaseView): string | n
   destroyedAt === undefined ? null : backstopText(cloudID ?? 'the box', destroyedAt)
 
 /** The resources of the lease that are not verified as deleted, as a sentence to append. */
-export const remainingText = ({ cleanup }: LeaseView): string => {
-  const all = [...(cleanup.remaining ?? []), ...cleanup.foundAgain]
+export const remainingText = ({ cleanup, duplicates = [] }: LeaseView): string => {
+  const all = [...new Set([...(cleanup.remaining ?? []), ...cleanup.foundAgain, ...duplicates])]
   return all.length === 0 ? '' : ` Not deleted: ${all.join(', ')}.`
 }
 

@@ -100,6 +100,8 @@ const removalLines = (one: ReceiptRemovalView): string[] => [
           `at ${one.project}/${one.backend} (${one.provider}), account ${one.scope}, ${one.location}`,
         ]),
     `requested ${one.orderedAt} by ${one.orderedBy ?? 'an unrecorded actor'}: ${reasonText(one)}`,
+    ...(one.reason === undefined ? [] : [`reason given: ${one.reason}`]),
+    ...(one.leaseOwner === undefined ? [] : [`lease owner: ${one.leaseOwner}`]),
     ...(one.resources.length === 0 ? ['no resource was ever recorded'] : []),
     ...one.resources.map(
       (resource) => `resource: ${resource.kind} ${resource.nativeID} in ${resource.location}, identity ${resource.immutableID}`,
@@ -152,6 +154,8 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
     ...labelled('Unconfirmed:', one.absences),
     ...labelled('Left:', one.volumesLeft ?? []),
     ['Reason:', reasonText(one)],
+    ...labelled('Reason given:', one.reason === undefined ? [] : [one.reason]),
+    ...labelled('Owner:', one.leaseOwner === undefined ? [] : [one.leaseOwner]),
     ['Requested:', `${one.orderedAt} by ${one.orderedBy ?? 'an unrecorded actor'} (removal ${one.removalID})`],
     ...labelled('Approved:', approval ? [`${approval.approvedAt} by ${approval.approvedBy}: ${approval.reason ?? 'no reason given'}`] : []),
     ...labelled('Notes:', firstFew([...one.missing, ...one.open])),

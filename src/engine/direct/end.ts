@@ -1,4 +1,5 @@
 /** Ends a direct lease through the normal removal path. The claim is deleted under its lock, after the deletion is verified. */
+import { redact } from '../../lib/redact.ts'
 import { canDeleteInBackground } from '../../model/direct/auto-cleanup.ts'
 import { claimTime, claimUse, isReady, type Claim, releaseRefusals } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
@@ -11,7 +12,7 @@ import type { LockedClaim } from '../../store/claims.ts'
 import { setCause } from '../../store/removal-writes.ts'
 import { providerOf } from '../context.ts'
 import { callOnBox, readStopped } from '../leases/stopped.ts'
-import { evidenceOf } from '../remove/request.ts'
+import { evidenceOf, type RemovalRequest } from '../remove/request.ts'
 import { leaseFacts } from '../facts.ts'
 import { releaseLease } from '../leases/release.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -38,10 +39,15 @@ export const finish = async (
 
 /**
  * Gives an unfinished expiry the cause of this new order. Evidence that is already in the audit log is never rewritten.
- * @param direct missing: the holder released the lease, so its labels no longer protect the box
+ * @param order without `direct`: the holder released the lease, so its labels no longer protect the box
  */
-const reorder = async ({ context, actor }: DirectRuntime, { removals }: LeaseRecord, direct?: DirectEvidence): Promise<void> => {
-  const evidence = evidenceOf({ actor: actor.name, ...(direct ? { direct } : {}) })
+const reorder = async (
+  { context, actor }: DirectRuntime,
+  { removals }: LeaseRecord,
+  order: Pick<RemovalRequest, 'direct' | 'reason'>,
+): Promise<void> => {
+  const { direct } = order
+  const evidence = evidenceOf({ actor: actor.name, ...order })
   for (const removal of removals.filter((row) => row.cause === 'expired')) {
     await context.store.write(async (tx) => {
       const audited = await tx.db.selectFrom('audit').select('id').where('removal_id', '=', removal.id).executeTakeFirst()
@@ -54,7 +60,7 @@ const reorder = async ({ context, actor }: DirectRuntime, { removals }: LeaseRec
 /** Orders the removal of a box that has expired or is gone. */
 export const orderExpiry = async (runtime: DirectRuntime, record: LeaseRecord, direct: DirectEvidence): Promise<void> => {
   const { instance, lease, attempt } = record
-  await reorder(runtime, record, direct)
+  await reorder(runtime, record, { direct })
   await runtime.context.store.write((tx) =>
     openRemovals(tx, [{ instance, lease, attempt, cause: 'expired', actor: runtime.actor.name, direct }]),
   )
@@ -77,6 +83,7 @@ export interface DirectRelease {
   ifInUse?: 'leave' | 'release'
   /** Only records the removal, if automatic cleanup can run it and nothing on record blocks it. */
   inBackground?: boolean
+  reason?: string
 }
 
 const isKept = async (runtime: DirectRuntime, record: LeaseRecord): Promise<boolean> => {
@@ -128,7 +135,7 @@ export const releaseDirect = (
     const use = await file.use()
     if (use !== 'none' && ifInUse === 'leave' && remove && record.instance.state === 'busy')
       throw new LeaseholdError('claim_refused', releaseRefusals.inUse(leaseID), { inUse: true })
-    if (remove) await reorder(runtime, record)
+    if (remove) await reorder(runtime, record, { reason: input.reason && redact(input.reason) })
     else if (!isReady(claim))
       throw new LeaseholdError(
         'lease_not_ready',
@@ -136,7 +143,7 @@ export const releaseDirect = (
       )
     else if (record.lease.state === 'active' && record.instance.state === 'busy') await markRetained(runtime, record)
     await resume(runtime, record)
-    const released = await releaseLease(runtime.context, runtime.actor, leaseID, { delete: remove })
+    const released = await releaseLease(runtime.context, runtime.actor, leaseID, { delete: remove, reason: input.reason })
     // A kept box was retained after its lease had ended.
     if (released.releaseDeletesServer === false && record.lease.release_deletes !== 0 && record.instance.state === 'terminating')
       await markRetained(runtime, record)

@@ -17,6 +17,7 @@ import type { ExplanationNodeView, ExplanationView } from '../../model/wire/inde
 import { servicesOf } from '../../store/instances.ts'
 import { holdById } from '../../store/holds.ts'
 import type { Session } from '../../store/store.ts'
+import { listedDuplicates } from '../../store/running.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { concludeAttempt, concludeAbandoned, concludeForked, concludeOwner } from './conclude.ts'
@@ -25,7 +26,7 @@ import { explainFleet, explainReturned } from './fleet.ts'
 import { explainFinding } from './finding.ts'
 import { findRecorded, findResource } from './find-resource.ts'
 import { readLive, type LiveRead } from './live-read.ts'
-import { leftoverNode, showsRecorded, withLeftovers, withUnswept } from './leftovers.ts'
+import { leftoverNode, showsRecorded, withDuplicates, withLeftovers, withUnswept } from './leftovers.ts'
 import { loadOwner, type Owner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
 import { resolveKeyOrEnded, type Named } from './resolve.ts'
@@ -116,16 +117,19 @@ const explainOwner = async (session: Session, context: EngineContext, named: OfO
   const ofAttempt = named.attemptId === undefined || finding?.attempt_id === named.attemptId
   const scene = await loadScene(session, context, owner, now)
   const concluded = conclude(named, scene)
+  const isWhole = named.type !== 'resource' && named.attemptId === undefined && named.removalId === undefined
+  const unbound = isWhole ? owner.attempts.filter(({ id }) => id !== owner.instance?.attempt_id) : []
+  const duplicates = [...(await listedDuplicates(session, unbound)).values()].flat()
   if (finding && ofAttempt) {
     const explained = await explainFinding(session, context, finding, now)
     if (concluded.verdict !== 'gone' || showsRecorded(finding, owner)) return { ...explained, type: named.type, subject: named.subject }
-    const gone = withLeftovers(concluded, owner, finding, explained)
+    const gone = withDuplicates(withLeftovers(concluded, owner, finding, explained), scene, duplicates)
     const tree = conclusionNode(gone, now, [leftoverNode(finding, explained), ...ownerNodes(owner)])
     return { ...gone, tree, type: named.type, subject: named.subject, project: owner.project }
   }
   const seen = await ownerSeenNode(session, scene)
   return {
-    ...concluded,
+    ...withDuplicates(concluded, scene, duplicates),
     contents: contentsOf(owner),
     tree: conclusionNode(concluded, now, [...ownerNodes(owner), ...(seen === null ? [] : [seen])]),
     type: named.type,

@@ -1,9 +1,10 @@
 /** Releases a lease, which deletes, retains or returns its box, and cancels creates. */
+import { redact } from '../../lib/redact.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId } from '../../model/ids.ts'
 import { decideRelease, isLive, retainRefusal } from '../../model/lease/index.ts'
-import type { RemovalCause } from '../remove/request.ts'
+import type { RemovalCause, RemovalRequest } from '../remove/request.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
 import { retryGivenUp } from '../../store/removal-writes.ts'
 import { removalsOfInstances, type RemovalRow } from '../../store/removals.ts'
@@ -25,6 +26,7 @@ import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { beginReturn, stopReturn, wouldReturn } from '../fleet/return.ts'
 import { wakeFleet } from '../fleet/wake.ts'
+import { requireReason } from '../operator-audit.ts'
 import { openRemovals } from '../remove/open.ts'
 import { event, instanceTarget, leaseTarget, resolveAbout } from '../record.ts'
 import { leaseNotFound, resolveLease } from './name.ts'
@@ -48,12 +50,12 @@ const change = async (tx: Tx, lease: LeaseRow, values: LeaseChange): Promise<voi
 }
 
 /** Orders the removal of the lease's box. If the create is still in progress, wakes the provision pipeline to settle it. */
-const orderRemoval = async (tx: Tx, lease: LeaseRow, cause: RemovalCause, actor: string): Promise<void> => {
+const orderRemoval = async (tx: Tx, lease: LeaseRow, order: Pick<RemovalRequest, 'cause' | 'actor' | 'reason'>): Promise<void> => {
   const [instance] = await lockInstances(tx, [lease.instance_id])
   // The box now belongs to another lease (I10).
   if (!instance || (instance.lease_id !== null && instance.lease_id !== lease.id)) return
   const attempt = (await attemptsOf(tx, [instance.id])).find((one) => one.id === instance.attempt_id)
-  if (attempt && instance.state !== 'provisioning') return openRemovals(tx, [{ instance, lease, attempt, cause, actor }])
+  if (attempt && instance.state !== 'provisioning') return openRemovals(tx, [{ instance, lease, attempt, ...order }])
   await wakeRow(tx, 'instances', instance.id)
 }
 
@@ -73,6 +75,8 @@ const retryLeftovers = async (tx: Tx, lease: LeaseRow, removals: readonly Remova
 export interface ReleaseInput {
   delete?: boolean
   expectedProvider?: string
+  /** Shown in the event and the receipt. */
+  reason?: string | undefined
 }
 
 /** Rejects a lease that a fork left to another installation: its removal would be blocked forever. */
@@ -94,9 +98,10 @@ const release = async (
   tx: Tx,
   actor: Actor,
   lease: LeaseRow,
-  remove: boolean | undefined,
+  { delete: remove, reason }: ReleaseInput,
   cause: RemovalCause,
 ): Promise<void> => {
+  const given = reason === undefined ? {} : { reason: redact(requireReason(reason)) }
   const all = await removalsOfInstances(tx, [lease.instance_id])
   const removals = all.filter((row) => row.lease_id === lease.id)
   const open = removals.find((row) => !isOverRemoval(row.state))
@@ -125,7 +130,7 @@ const release = async (
     case 'return':
       await change(tx, lease, { state: 'released', released_at: tx.now, ended_at: tx.now, due_at: null })
       await beginReturn(tx, lease)
-      return appendEvents(tx, [event(tx, 'lease.released', { retained: false, returned: true }, about)])
+      return appendEvents(tx, [event(tx, 'lease.released', { retained: false, returned: true, ...given }, about)])
     case 'retain':
       if (!isReopened && (await findProject(tx, lease.project))?.allow_retain === 0)
         throw new LeaseholdError('forbidden', retainRefusal(lease.project, `"leasehold stop ${lease.id}" deletes the box`))
@@ -143,7 +148,7 @@ const release = async (
       // An update of the backstop to the lease's TTL may be in flight, and must not overwrite the one that retains the box.
       if (lease.fleet !== null) await recheckBox(tx, lease.instance_id)
       return appendEvents(tx, [
-        isLive(lease.state) ? event(tx, 'lease.released', { retained: true }, about) : event(tx, 'lease.retained', {}, about),
+        isLive(lease.state) ? event(tx, 'lease.released', { retained: true, ...given }, about) : event(tx, 'lease.retained', {}, about),
       ])
     case 'remove':
       await requireOwn(tx, lease)
@@ -155,12 +160,12 @@ const release = async (
       })
       // Retry an earlier, failed removal at once.
       if (open) await tryNow(tx, open)
-      else await orderRemoval(tx, lease, cause, actor.name)
+      else await orderRemoval(tx, lease, { cause, actor: actor.name, ...given })
       await retryLeftovers(tx, lease, others)
       await resolveAbout(tx, 'lease', [lease.id], 'retained-overdue')
       // A lease ends only once, so that consumers of the feed do not count it twice.
       return appendEvents(tx, [
-        decision.endsNow ? event(tx, 'lease.released', { retained: false }, about) : event(tx, 'lease.unretained', {}, about),
+        decision.endsNow ? event(tx, 'lease.released', { retained: false, ...given }, about) : event(tx, 'lease.unretained', {}, about),
       ])
   }
 }
@@ -168,7 +173,7 @@ const release = async (
 /** The writes of a stop, without its check of the actor's role. Only a transaction that is rolled back may use it. */
 export const writeStop = async (context: EngineContext, tx: Tx, actor: Actor, key: string, input: ReleaseInput): Promise<void> => {
   const { id } = await resolveLease(tx, actor, key, tx.now, 'stop')
-  await release(context, tx, actor, await locked(tx, id), input.delete, 'released')
+  await release(context, tx, actor, await locked(tx, id), input, 'released')
 }
 
 const wakeAll = (context: EngineContext, leaseId: string): void => {
@@ -194,7 +199,7 @@ export const releaseLease = async (context: EngineContext, actor: Actor, key: st
         'provider_mismatch',
         `${lease.id} was not released: its provider is ${lease.provider}, not ${input.expectedProvider}. Correct or omit the provider`,
       )
-    await release(context, tx, actor, lease, input.delete, 'released')
+    await release(context, tx, actor, lease, input, 'released')
     return (await leaseViews(tx, [(await leaseById(tx, id)) as LeaseRow], tx.now))[0] as LeaseView
   })
   wakeAll(context, id)
@@ -235,7 +240,7 @@ export const cancelCreate = async (context: EngineContext, actor: Actor, id: str
       requireManage(actor, row)
       // A cancel also deletes a retained box.
       if (isLive(row.state) || row.release_deletes === 0) {
-        await release(context, tx, actor, row, true, 'cancelled')
+        await release(context, tx, actor, row, { delete: true }, 'cancelled')
         await updateLease(tx, id, { cancelled_at: tx.now, updated_at: tx.now })
         await appendEvents(tx, [event(tx, 'lease.cancelled', {}, { project: row.project, actor: actor.name, targets: [leaseTarget(row)] })])
       }

@@ -18,6 +18,7 @@ import { openUnderRefs } from '../../store/findings.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../../store/installation.ts'
 import { machineOf, servicesOf, instancesOf, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
+import { listedDuplicates } from '../../store/running.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { removalsOfInstances, type RemovalRow } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
@@ -217,7 +218,7 @@ export const leaseView = (
   }
 }
 
-/** The views of many leases in at most seven statements, in the order given. */
+/** The views of many leases in at most eight statements, in the order given. */
 export const leaseViews = async (session: Session, leases: readonly LeaseRow[], now: number): Promise<LeaseView[]> => {
   const instances = byId(await instancesOf(session, leases))
   const attempts = Map.groupBy(await attemptsOf(session, [...instances.keys()]), (row) => row.instance_id)
@@ -229,10 +230,16 @@ export const leaseViews = async (session: Session, leases: readonly LeaseRow[], 
   // Only terminated instances count: a box that is idle in its fleet or leased again no longer belongs to this lease.
   const refs = ended.filter((row) => row.state === 'terminated').map((row) => row.ref)
   const again = await openUnderRefs(session, refs)
+  const unbound = [...attempts.values()]
+    .flat()
+    .filter((one) => one.outcome !== 'open' && one.id !== instances.get(one.instance_id)?.attempt_id)
+  const listed = await listedDuplicates(session, unbound)
   const obstacles = await readObstacles(session, now)
   return leases.map((lease) => {
     const instance = instances.get(lease.instance_id)
-    const view = leaseView(lease, instance, attempts.get(lease.instance_id) ?? [], removals.get(lease.instance_id) ?? [], own)
+    const duplicates = listed.get(lease.instance_id)
+    const plain = leaseView(lease, instance, attempts.get(lease.instance_id) ?? [], removals.get(lease.instance_id) ?? [], own)
+    const view = duplicates ? { ...plain, duplicates } : plain
     const found = instance?.state === 'terminated' && !isLive(lease.state) ? again.get(instance.ref) : undefined
     return withStatus(found === undefined ? view : { ...view, cleanup: { ...view.cleanup, foundAgain: found } }, obstacles, now)
   })

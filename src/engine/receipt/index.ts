@@ -12,6 +12,7 @@ import { ownerNameOf } from '../../store/owner-names.ts'
 import type { Session } from '../../store/store.ts'
 import { requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
+import { type LeaseFacts, readLeaseFacts } from './lease-facts.ts'
 import { readDiscards } from './discards.ts'
 import { requestedRemovals, type RequestedRemovals } from './resolve.ts'
 import { evidenceIn, evidenceOf } from './record-fields.ts'
@@ -40,9 +41,12 @@ const receiptsOf = async (session: Session, { asked, all }: RequestedRemovals): 
   const attemptRows = new Map((await rowsIn(session, 'attempts', 'id', [...attempts])).map((row) => [row.id, row]))
   const sweepIds = [...evidence.values(), ...records.map(evidenceIn)].flatMap((one) => one?.found?.sweep ?? [])
   const sweeps = new Map((await rowsIn(session, 'sweeps', 'id', sweepIds)).map((row) => [row.id, row]))
+  const leases = new Map<string, LeaseFacts>()
+  for (const row of shown) leases.set(row.id, await readLeaseFacts(session, row))
   return shown.map((removal) =>
     receiptOf({
       removal,
+      lease: leases.get(removal.id) ?? {},
       evidence: evidence.get(removal.id) ?? null,
       records: of.get(removal.id) ?? [],
       siblingProofs: near

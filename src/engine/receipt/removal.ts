@@ -25,6 +25,7 @@ import type { ResourceIdentity } from '../../providers/contract.ts'
 import type { RemovalCause } from '../remove/request.ts'
 import { baselineOf, boundMembers, goneOf, namesIn } from '../../model/removal/record.ts'
 import { keyOf, membersOf } from './resolve.ts'
+import type { LeaseFacts } from './lease-facts.ts'
 import { missingRecords } from './missing-records.ts'
 import { detailOf, evidenceIn, inner, numberIn, resourceIn, textIn, endReasonOf } from './record-fields.ts'
 import type { Chained } from './verify-chain.ts'
@@ -32,6 +33,7 @@ import type { Chained } from './verify-chain.ts'
 export interface ReceiptInput {
   removal: RemovalRow
   evidence: RemovalEvidence | null
+  lease: LeaseFacts
   /** The removal's own audit records, oldest first. */
   records: readonly AuditRecord[]
   /** Verification records of other removals of the same attempt. */
@@ -66,8 +68,9 @@ const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
 /** Empty if this version does not know the cause. */
 const causeText = (cause: string): string => (Object.hasOwn(causes, cause) ? causes[cause as keyof typeof causes] : reasonText(cause))
 
-const causeTextOf = ({ removal: { cause }, evidence, attempt }: ReceiptInput): string => {
+const causeTextOf = ({ removal: { cause }, evidence, attempt, lease }: ReceiptInput): string => {
   if (cause === 'expired' && evidence?.direct) return `${evidence.direct.why}; claim revision ${evidence.direct.claimRevision}`
+  if (cause === 'expired' && lease.clock) return `${causeText(cause)} at its ${lease.clock === 'ttl' ? 'TTL' : 'idle timeout'}`
   if (cause === 'create-interrupted' && attempt?.error) return `${causeText(cause)}: ${redact(attempt.error)}`
   return causeText(cause)
 }
@@ -363,6 +366,7 @@ export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
   const what = resources.length === 0 ? `the box of ${removal.name}` : namesOf(about)
   const others = byOthers.length === 0 ? [] : [`no confirmed delete call for ${namesOf(byOthers)}`]
   const counting = verdict === 'called' ? callsFor(removal, resources, about, calls) : calls
+  const reason = evidence?.reason ?? input.lease.reason
   const summary = summaryOf(removal, verdict, what, counting, proofs, recorded.length > calls.length)
   return {
     removalID: removal.id,
@@ -384,6 +388,8 @@ export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
     causeText: causeTextOf(input),
     orderedBy: evidence?.orderedBy ?? null,
     orderedAt: iso(removal.opened_at),
+    ...(reason && { reason }),
+    ...(input.lease.owner && { leaseOwner: input.lease.owner }),
     resources,
     found: evidence?.found ? foundView(evidence.found, input) : null,
     calls: recorded,

@@ -2,6 +2,8 @@
 import { sql } from 'kysely'
 import { membersIn } from '../../model/removal/record.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
+import { bodyOf, recordsOfRemovals } from '../../store/audit.ts'
+import { inner, resourceIn } from './record-fields.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { ledgerByRef, type LedgerRow } from '../../store/ledger.ts'
 import type { RemovalRow } from '../../store/removals.ts'
@@ -92,10 +94,23 @@ const recordedBy = async (session: Session, ref: string, { location, nativeId }:
   return new Set(rows.map((row) => row.id))
 }
 
+/** The removals that made a delete call for the resource. One that was resumed for the rest of its group no longer names it. */
+const calledFor = async (session: Session, removals: readonly RemovalRow[], resource: Resource): Promise<Set<string | null>> => {
+  const ids = removals.map(({ id }) => id)
+  const intents = (await recordsOfRemovals(session, ids)).filter((record) => {
+    const { location, nativeID } = resourceIn(inner(bodyOf(record), 'identity'))
+    return record.kind === 'intent' && location === resource.location && nativeID === resource.nativeId
+  })
+  return new Set(intents.map((record) => record.removal_id))
+}
+
 const ofResource = async (session: Session, ref: string, key: string): Promise<RequestedRemovals | undefined> => {
   const resource = resourceOf(key)
   const attempts = await recordedBy(session, ref, resource)
-  return ofRef(session, ref, `resource ${key}`, (row) => isOf(row, resource, attempts))
+  const everything = await ofRef(session, ref, `resource ${key}`, () => true)
+  if (!everything) return undefined
+  const called = await calledFor(session, everything.all, resource)
+  return { ...everything, asked: everything.asked.filter((row) => called.has(row.id) || isOf(row, resource, attempts)) }
 }
 
 const ofRemoval = async (session: Session, ref: string, subject: string, id: string): Promise<RequestedRemovals | undefined> => {

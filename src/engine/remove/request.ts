@@ -36,6 +36,7 @@ export interface RemovalRequest {
   attempt: AttemptRow
   cause: RemovalCause
   actor?: string
+  reason?: string | undefined
   /** The resources to delete, in order; default: the attempt's machine. */
   members?: ResourceIdentity[]
   found?: FoundEvidence
@@ -44,9 +45,16 @@ export interface RemovalRequest {
 }
 
 /** The `evidence` column, which the receipt shows. */
-export const evidenceOf = ({ actor, found, direct, vanished }: Pick<RemovalRequest, 'actor' | 'found' | 'direct' | 'vanished'>): string =>
+export const evidenceOf = ({
+  actor,
+  reason,
+  found,
+  direct,
+  vanished,
+}: Pick<RemovalRequest, 'actor' | 'reason' | 'found' | 'direct' | 'vanished'>): string =>
   JSON.stringify({
     orderedBy: actor ?? systemActor,
+    ...(reason ? { reason } : {}),
     ...(found ? { found } : {}),
     ...(direct ? { direct } : {}),
     ...(vanished ? { vanished } : {}),

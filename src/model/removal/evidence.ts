@@ -58,6 +58,8 @@ export const systemActor = 'system'
 export interface RemovalEvidence {
   /** A token's name, or `system`. */
   orderedBy: string
+  /** What that person gave as the reason for a stop. */
+  reason?: string
   found?: FoundEvidence
   direct?: DirectEvidence
   vanished?: VanishedEvidence

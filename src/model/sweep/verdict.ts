@@ -172,9 +172,12 @@ const classifyInFlight = (one: Case): Verdict | null => {
     const stuck = newest ? stuckAt(newest) : instance.changedAt + 2 * policy.attemptMs
     return clock.now >= stuck ? conclude('inFlight.stuck', facts) : conclude('inFlight.pending', facts, stuck)
   }
-  if (instance?.state === 'terminating' && instance.gaveUpAt === null) return conclude('inFlight.terminating', facts)
-  const ids = new Set(group.members.map((member) => member.resource.immutableId))
   const groupAttempt = evidence.attempts.find((attempt) => attempt.token === group.token)
+  // The box's removal does not cover another attempt's machine, and a hold can keep it open for good.
+  const boundId = instance?.boundAttemptId ?? groupAttempt?.id
+  const isDuplicate = groupAttempt !== undefined && groupAttempt.id !== boundId
+  if (instance?.state === 'terminating' && instance.gaveUpAt === null && !isDuplicate) return conclude('inFlight.terminating', facts)
+  const ids = new Set(group.members.map((member) => member.resource.immutableId))
   const removal = evidence.removals.find(
     (candidate) =>
       candidate.open && (candidate.attemptId === groupAttempt?.id || candidate.bound.some((bound) => ids.has(bound.immutableId))),

@@ -211,6 +211,9 @@ export interface ReceiptRemovalView {
   /** A token’s name, or `system`; null: not recorded. */
   orderedBy: string | null
   orderedAt: string
+  /** The reason that was given with the stop. */
+  reason?: string
+  leaseOwner?: string
   resources: ReceiptResourceView[]
   /** The evidence that the sweep was based on; null: the removal was not started by a sweep. */
   found: ReceiptFoundView | null

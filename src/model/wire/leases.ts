@@ -124,6 +124,11 @@ export interface LeaseView {
   destroyedAt?: string
   /** For a live lease that a hold or freeze protects from deletion beyond its TTL. */
   held?: boolean
+  /**
+   * Machines that its failed creates left, and that a sweep has listed, as `provider/location/native-id`. A release does not delete
+   * them.
+   */
+  duplicates?: string[]
   /** The type that the machine has, on a provider with types. */
   machineType?: string
   /** On Hetzner, the backend's first type if it was not available, and the machine has another. */
