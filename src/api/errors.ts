@@ -43,7 +43,8 @@ export const createErrorHandler =
       code: refusal.code,
       error: errorText(error),
     }
-    if (refusal.status < 500) log.debug(facts, 'request refused')
+    const hasClientLeft = request.raw.socket.destroyed && error instanceof Error && error.name === 'AbortError'
+    if (refusal.status < 500 || hasClientLeft) log.debug(facts, 'request refused')
     else log.error({ ...facts, stack: error instanceof Error ? redact(error.stack ?? '') : '' }, 'request failed')
     // Also for what is refused before the hooks run.
     reply.header('x-request-id', request.id).header('cache-control', 'no-store')

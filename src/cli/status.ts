@@ -152,10 +152,10 @@ const clockText = (skewMs: number): string =>
 const locksText = ({ locksOf }: ReplicaView, nowMs: number): string =>
   locksOf.map(({ pipeline, count, oldestRenewedAt }) => `${count} ${pipeline} (${relative(oldestRenewedAt, nowMs)})`).join(', ') || 'none'
 
-const sweepsText = ({ canList, mode, origin, intervalSeconds }: SweepModeView): string => {
+const sweepsText = ({ canList, mode, origin, intervalSeconds, lastSweepAt }: SweepModeView, nowMs: number): string => {
   if (!canList) return 'none (the provider cannot list resources)'
   if (mode === 'off') return `off (${origin}), so orphans are not found or counted`
-  return `${mode} (${origin}), every ${briefDuration(intervalSeconds * 1000)}`
+  return `${mode} (${origin}), every ${briefDuration(intervalSeconds * 1000)}${lastSweepAt ? `, last ${relative(lastSweepAt, nowMs)}` : ''}`
 }
 
 const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, machines: readonly DirectMachineView[]): string => {
@@ -195,7 +195,7 @@ const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview, m
     ]),
     ...overview.sweeps
       .filter((one) => one.backends > 0)
-      .map((one): [string, string] => ['sweeps', printable(`${one.provider}: ${sweepsText(one)}`)]),
+      .map((one): [string, string] => ['sweeps', printable(`${one.provider}: ${sweepsText(one, now)}`)]),
     ['frozen', status.freezes.map(({ scope, reason }) => `${scope === '*' ? 'all scopes' : scope} (${reason})`).join(', ')],
     ...status.stops.map((one): [string, string] => [
       'stopped',

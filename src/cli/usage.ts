@@ -1,6 +1,6 @@
 /** `leasehold usage`. */
 import { Option, type Command } from 'commander'
-import { amountText } from '../model/cost.ts'
+import { amountText, sumByCurrency, toMicros } from '../model/cost.ts'
 import type { UsageRow, UsageView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { csv } from './output/csv.ts'
@@ -67,5 +67,8 @@ export const define = (command: Command, cli: Cli): void => {
       cli.warn(`no lease in this period has the label "${by[0]}"`)
     const shown = columns.toSpliced(2, 0, ...by.map((key): Column<UsageRow> => ({ title: key.toUpperCase(), cell: (row) => row.label })))
     cli.show(flags, usage, ({ rows }) => (flags['output'] === 'csv' ? csvOf(rows, by) : rows.length > 0 ? cli.table(shown, rows) : ''))
+    const parts = usage.rows.flatMap(({ cost }) => cost).map(({ amount, currency }) => ({ currency, micros: toMicros(amount) }))
+    const totals = sumByCurrency(parts).map((sum) => amountText(sum, 'total'))
+    if (flags.json !== true && totals.length > 0) cli.say(`Total: ${totals.join(' + ')}`)
   })
 }

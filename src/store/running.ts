@@ -210,3 +210,13 @@ export const listedDuplicates = async (
   const byInstance = Map.groupBy((await query.execute(session.db)).rows, (row) => row.instance_id)
   return new Map([...byInstance].map(([id, rows]) => [id, rows.map(({ target }) => target)]))
 }
+
+export type MachineOwner = MachineRow & { owner_instance_id: string; owner_lease_id: string | null }
+
+/** Every machine, with the box record and lease that it was created for. An orphan has those too. */
+export const machineOwners = async (session: Session, project: string | null): Promise<MachineOwner[]> => {
+  const query = sql<MachineOwner>`select m.*, a.instance_id as owner_instance_id, i.lease_id as owner_lease_id
+    from (select * from ${matching(project, {})}) m join attempts a on a.id = m.attempt_id left join instances i on i.id = a.instance_id
+    order by m.name, m.native_id`
+  return (await query.execute(session.db)).rows
+}

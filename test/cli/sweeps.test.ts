@@ -48,7 +48,7 @@ describe('sweep, orphans, sweeps and explain', () => {
   it('sweep --dry-run shows coverage, verdicts with reasons and what blocks each orphan, and stores nothing', async () => {
     const { status, out, err } = await box.run(['sweep', '--dry-run', '--verbose', '--project', 'default'])
     expect([status, err]).toEqual([0, ''])
-    expect(out).toContain('backend default/local (process): unsettled, 1 orphan\n')
+    expect(out).toContain('backend default/local (process): needs another sweep, 1 orphan\n')
     expect(out).toContain('dry run')
     expect(out).toMatch(/^COVERAGE {2}box\nhere {6}complete \(1 listed\)$/m)
     expect(out).toMatch(/^ +1 {2}orphan\.owner-ended {2}\w/m)
@@ -253,7 +253,7 @@ describe('sweep, orphans, sweeps and explain', () => {
   it('sweeps lists reports, and shows one in full', async () => {
     const [sweep] = await json<SweepView[]>('sweep', 'list', '--limit', '1')
     const { out } = await box.run(['sweep', 'list'])
-    expect(out).toMatch(new RegExp(`^${sweep?.id} +default/local +unsettled, 1 orphan +report .* 1 +1/1 complete +0 +`, 'm'))
+    expect(out).toMatch(new RegExp(`^${sweep?.id} +default/local +needs another sweep, 1 orphan +report .* 1 +1/1 complete +0 +`, 'm'))
     const one = await box.run(['sweep', 'show', sweep?.id ?? ''])
     expect(one.out).toContain('COVERAGE')
     expect(await json<SweepView>('sweep', 'show', sweep?.id ?? '')).toEqual({ ...sweep, found: [expect.objectContaining({ target: key })] })

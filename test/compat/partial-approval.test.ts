@@ -5,6 +5,7 @@ import { readSweepSettings } from '../../src/cli/settings/sweep-config.ts'
 import { approvePlan } from '../../src/engine/admin/index.ts'
 import { silentLog } from '../../src/engine/context.ts'
 import { createEngine } from '../../src/engine/engine.ts'
+import { hex } from '../../src/lib/ids.ts'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
 import { unpackBefore } from '../chaos/before.ts'
 import { freePort, killCoordinators, request, startCoordinator } from '../support/coordinator.ts'
@@ -37,7 +38,7 @@ it('a replica of 0.11 in delete mode deletes the chosen orphan, and not the othe
     const anywhere = { page: null, location: null, kind: null }
     cloud.addFault({ operation: 'create', effect: 'error-after', count: 1, lengthMs: null, ...anywhere })
     cloud.addFault({ operation: 'list', effect: 'lag', count: null, lengthMs: 60_000, ...anywhere })
-    await post('leases', { backend: 'sim' })
+    await post('leases', { backend: 'sim', createAttemptID: `cat_${hex(16)}` })
     cloud.clearFaults()
   }
   await leak()

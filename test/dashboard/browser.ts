@@ -82,12 +82,16 @@ const hiddenButtons = () => {
   const dialog = [...document.querySelectorAll('dialog[open]')].at(-1)
   const box = dialog.getBoundingClientRect()
   const [left, right] = [Math.max(0, box.left), Math.min(innerWidth, box.right)]
-  const isCut = (button) => button.getBoundingClientRect().left < left || button.getBoundingClientRect().right > right
+  const isCut = (button) => {
+    const own = button.getBoundingClientRect()
+    const isBelow = button.matches('form > .actions > *') && own.bottom > Math.min(innerHeight, box.bottom)
+    return own.left < left || own.right > right || isBelow
+  }
   const cut = [...dialog.querySelectorAll('button')].filter(isCut).map(({ textContent }) => textContent)
   return dialog.scrollWidth > dialog.clientWidth ? [...cut, 'the content'] : cut
 }
 
-/** What the open dialog shows only after scrolling sideways, which a click in a test would do by itself. */
+/** What the open dialog shows only after scrolling, which a click in a test would do by itself. */
 export const checkDialog = async (page) => {
   const found = []
   for (const width of [320, 390, 640, 1920, 1280]) {

@@ -5,6 +5,7 @@ import { dropReleases } from '../../scripts/demo/application.ts'
 import { addForgotten, dashboardSettings, populate, prepare } from '../../scripts/demo/dashboard.ts'
 import { mute } from '../../scripts/demo/screen.ts'
 import { makeStage } from '../../scripts/demo/stage.ts'
+import { openCloud } from '../../src/providers/simulated/cloud.ts'
 import { executable } from '../support/coordinator.ts'
 import { makeRepository } from '../support/git.ts'
 import { patience, until } from '../support/until.ts'
@@ -68,7 +69,7 @@ browserSuite('the dashboard', () => {
       await visit(page, address)
       for (const name of names) {
         await press(name)
-        await dialog.getByText('Checking what follows').waitFor({ state: 'detached' })
+        await expect.poll(() => dialog.getByText('Checking what follows').count()).toBe(0)
         expect(await checkDialog(page), name).toEqual([])
         await page.keyboard.press('Escape')
       }
@@ -156,10 +157,17 @@ browserSuite('the dashboard', () => {
     await page.getByRole('alert').waitFor()
   })
 
-  it('keeps a trace of a dismissed clone', async () => {
+  it('keeps a trace of a dismissed clone, and says when it is gone', async () => {
     const [clone] = await list('findings?code=contradiction')
     await stage.ask(`/v1/findings/${clone.id}/dismiss`, { reason: 'a known copy' })
-    await (await signIn('review')).shows('by admin: a known copy', 'review')
+    const { page, shows } = await signIn('review')
+    await shows('by admin: a known copy', 'review')
+    const cloud = openCloud(`${stage.settings['LEASEHOLD_DATA']}/simulated.db`)
+    cloud.end(clone.target.id.split('/').at(-1))
+    cloud.close()
+    await stage.ask('/v1/sweeps', { backend: 'cloud' })
+    await visit(page, `findings/${clone.id}`)
+    await shows('The resource is gone', 'clone-gone')
   })
 
   it("names a sweep's orphans, its freeze and its plan, which can still be cancelled", slow, async () => {
@@ -171,7 +179,7 @@ browserSuite('the dashboard', () => {
     await sweep()
     const started = (await list('sweeps?backend=cloud')).find((one) => one.plan?.removals.length === 2)
     const { page, press, shows, dialog } = await signIn(`sweeps/${started.id}`)
-    expect(await page.locator('h1 .badge').innerText()).toMatch(/^unsettled, 2 orphans.*frozen$/i)
+    expect(await page.locator('h1 .badge').innerText()).toMatch(/^needs another sweep, 2 orphans.*frozen$/i)
     await shows('2 deletions are frozen', 'sweep-frozen')
     await shows('wait 120 s')
     await page.getByRole('link', { name: 'deploy-test' }).click()
@@ -196,8 +204,11 @@ browserSuite('the dashboard', () => {
   it('calls a Swarm release held while it waits, and deleted once it is pruned', slow, async () => {
     const plan = (await list('plans?open=true')).find(({ provider }) => provider === 'swarm')
     const [{ target }] = plan.removals
-    const held = await hold('resource', target)
     const { page, shows } = await signIn(`resources/${encodeURIComponent(target)}`)
+    await shows(/only after plan pl_\w+ is approved/, 'release-waiting')
+    await page.getByRole('link', { name: 'Open the plan' }).waitFor()
+    const held = await hold('resource', target)
+    await page.reload()
     await shows('Will not be deleted until the block is lifted', 'release-held')
     expect(await page.locator('main').innerText()).not.toMatch(/deletion resumes|with the box/)
     await stage.run('hold', 'remove', held.id)
@@ -208,6 +219,8 @@ browserSuite('the dashboard', () => {
     await until(async () => (await list(`explain/${encodeURIComponent(target)}`)).verdict === 'gone', 'the release is pruned')
     await visit(page, `resources/${encodeURIComponent(target)}`)
     await shows('Already deleted', 'release-pruned')
+    await shows('Receipt')
+    expect(await page.locator('main a[href^="#/removals"]').count()).toBe(0)
     expect(await page.getByRole('button', { name: /^Hold/ }).count()).toBe(0)
   })
 

@@ -53,7 +53,10 @@ eachStore('a throttled account', (open, database) => {
     expect((await status(engine)).waiting.creates, 'it waits').toBe(1)
     expect(provider.count('create')).toBe(1)
     const told = await explainKey(engine.context, ann, lease.id, new AbortController().signal)
-    expect(told.heldBack[0]?.what).toMatch(/rate limit until 2026-06-01T12:00:3[01]\.\d{3}Z$/)
+    expect(told.heldBack[0]).toEqual({
+      what: "waiting for the account's rate limit",
+      until: expect.stringMatching(/^2026-06-01T12:00:3[01]/),
+    })
     expect((await getLease(engine.context, ann, lease.id)).waitsUntil).toMatch(/^2026-06-01T12:00:3[01]/)
     const view = await status(engine)
     expect(view.budgets).toMatchObject([

@@ -142,7 +142,7 @@ it.each([
   const [box] = await e.ripe(1)
   await addFreeze(e.context, root, { reason: 'wait' })
   const report = await e.sweep(1)
-  expect([report.status.text, report.why]).toEqual(['unsettled, 1 orphan, frozen', ['1 deletion is frozen']])
+  expect([report.status.text, report.why]).toEqual(['needs another sweep, 1 orphan, frozen', ['1 deletion is frozen']])
   e.setSweeps({ mode })
   await removeFreeze(e.context, root, '*')
   await e.sweep(3)
@@ -184,6 +184,7 @@ it('follows the guide from report through approve to delete', async () => {
   const [kept, unwanted] = await e.ripe(2)
   const outputs = {}
   let [mode, hash, late] = []
+  let targets = { TARGET: kept.target }
   for (const [, language, block] of guide.matchAll(/^```(\w+)\n(.*?)^```$/gms)) {
     if (language === 'yaml') {
       mode = /mode: (\w+)/.exec(block)[1]
@@ -192,8 +193,17 @@ it('follows the guide from report through approve to delete', async () => {
       if (mode === 'delete') [late] = await e.ripe(1)
       continue
     }
+    if (block.includes('--only')) {
+      const [first, second] = await e.ripe(2)
+      await e.sweep()
+      hash = (await e.open())[0].id
+      targets = { KEPT_TARGET: first.target, OTHER_TARGET: second.target }
+    }
     for (const line of block.trim().split('\n')) {
-      const words = line.replace('leasehold ', '').replace('TARGET', kept.target).replace('HASH', hash)
+      const words = line
+        .replace('leasehold ', '')
+        .replace(/\w*TARGET/, (name) => targets[name])
+        .replace('HASH', hash)
       const running = cli.run(words.replace(/"(.*)"/, (_all, text) => text.replaceAll(' ', '-')))
       const { status, out } = await whileDraining(e, running)
       expect([line, status]).toEqual([line, 0])
@@ -206,6 +216,7 @@ it('follows the guide from report through approve to delete', async () => {
     expect(outputs[`report: leasehold ${command}`]).toMatch(/its backstop/)
   expect(outputs['approve: leasehold plans HASH']).toContain('deleted and verified')
   expect([kept, unwanted, late].map(({ machine }) => e.exists(machine))).toEqual([true, false, false])
+  expect(Object.values(targets).map((target) => e.exists(target.split('/')[2]))).toEqual([true, false])
 })
 
 it('says before an approval that report mode would refuse it, and names the backstop of a started entry that is frozen', async () => {

@@ -23,7 +23,7 @@ it('schedules the deletion of an orphan for the end of its quarantine', () => {
 })
 
 it.each([
-  [{ mode: 'report' }, 'a sweep (blocked by: mode)'],
+  [{ mode: 'report' }, 'a sweep (blocked by: report mode)'],
   [{ awaitsApproval: true }, 'a sweep (blocked by: approval)'],
   [{ sweeps: { ...sweeps, problems: [{ what: 'account problem', until: null }] } }, 'a sweep, if its account problem is fixed'],
 ])('schedules no deletion of an orphan with %j', (changes, brief) => {

@@ -1,44 +1,68 @@
-/** The actions on leases, findings, plans, holds and freezes. Each says whether a machine will be deleted. */
+/** The actions on leases, findings, holds and freezes. Each says whether a machine will be deleted. */
 import type { ComponentChildren, JSX } from 'preact'
 import type { FindingView, FreezeView, HoldView, LeaseView, PlanView } from '../../src/model/wire/index.ts'
 import { discardRefusal } from '../../src/model/keeping/discard-refusal.ts'
 import type { KeepingView } from '../../src/model/wire/keeping.ts'
 import type { PruneSweepView } from '../../src/model/wire/prune.ts'
-import { isDeletedByPlan } from '../../src/model/status/plan.ts'
-import { AfterAction } from './after-action.tsx'
-import { at, call, useData, viewer } from './api.ts'
+import { AfterAction, AfterLift, AfterWideLift } from './after-action.tsx'
+import { at, call, useData, viewer, viewerOwner, withQuery } from './api.ts'
 import { Action } from './dialog.tsx'
-import { count, duration, sentence } from './format.ts'
+import { count, duration } from './format.ts'
+import { link } from './route.ts'
 import { Notice } from './ui.tsx'
 
-export const LiftHold = ({ hold }: { hold: HoldView }): JSX.Element => (
-  <Action
-    label="Lift hold, allow deletion"
-    role="operator"
-    deletes
-    effect={
-      <span>
-        This hold no longer protects {hold.targetName ?? hold.targetID}.{' '}
-        <AfterAction subject={hold.targetID} action={{ afterLift: hold.id }} />
-      </span>
-    }
-    send={async (reason) => (await call<{ hold: HoldView }>('DELETE', at`/holds/${hold.id}`, { reason })).hold.warning}
-  />
-)
+const holdKinds: Record<HoldView['targetType'], string> = {
+  lease: 'the lease',
+  instance: 'the box',
+  resource: 'the resource',
+  project: 'the project',
+  scope: 'the account',
+}
 
-export const AddHold = ({ type, id }: { type: HoldView['targetType']; id: string }): JSX.Element => (
+export const LiftHold = ({ hold }: { hold: HoldView }): JSX.Element => {
+  const { targetType, targetName, targetID, createdBy, reason, owner } = hold
+  const isOwn = targetType === 'resource' && owner !== undefined && owner === viewerOwner()
+  const isWide = targetType === 'project' || targetType === 'scope'
+  return (
+    <Action
+      label="Lift hold, allow deletion"
+      role={isOwn ? 'operator, approver' : 'operator'}
+      deletes
+      effect={`This hold no longer protects ${holdKinds[targetType]} ${targetName ?? targetID}. ${createdBy} added it: ${reason}`}
+      send={async (given) => (await call<{ hold: HoldView }>('DELETE', at`/holds/${hold.id}`, { reason: given })).hold.warning}
+    >
+      {isWide ? <AfterWideLift path={at`/holds/${hold.id}/machines`} /> : <AfterLift hold={hold} />}
+    </Action>
+  )
+}
+
+interface AddHoldProps {
+  type: HoldView['targetType']
+  id: string
+  /** As lists show it. */
+  name?: string | undefined
+  /** An approver may hold it too. */
+  isOrphan?: boolean
+}
+
+export const AddHold = ({ type, id, name = id, isOrphan = false }: AddHoldProps): JSX.Element => (
   <Action
     label="Hold, block deletion"
-    role="operator"
+    role={isOrphan ? 'operator, approver' : 'operator'}
     opensWith="hold"
-    effect={`Leasehold will not delete ${id} until the hold is lifted. It keeps costing money.`}
+    effect={`Leasehold will not delete ${name === id ? id : `${name} (${id})`} until the hold is lifted. It keeps costing money.`}
     send={async (reason) => {
       const { hold } = await call<{ hold: HoldView }>('POST', '/holds', { targetType: type, targetID: id, reason })
       return hold.destroyedAt === undefined
         ? hold.warning
-        : `The hold on ${hold.targetName ?? id} does not stop every deletion: ${hold.warning}`
+        : `The hold on ${hold.targetName ?? name} does not stop every deletion: ${hold.warning}`
     }}
   />
+)
+
+/** Leads to the orphan's page, and opens its dialog for a hold. */
+export const HoldLink = ({ target, children }: { target: string; children: ComponentChildren }): JSX.Element => (
+  <a href={withQuery(link('resources', target), { hold: 1 })}>{children}</a>
 )
 
 export const returnsToFleet = ({ fleet, keep, endedAt }: LeaseView): boolean => Boolean(fleet) && !keep && endedAt === null
@@ -117,14 +141,26 @@ export const Resolve = ({ finding }: { finding: FindingView }): JSX.Element => (
   />
 )
 
-export const Dismiss = ({ finding }: { finding: FindingView }): JSX.Element => (
-  <Action
-    label="Dismiss, delete nothing"
-    role="approver"
-    effect="No machine is deleted or protected by this, and a bill continues. The finding stays closed until its evidence changes."
-    send={async (reason) => void (await call('POST', at`/findings/${finding.id}/dismiss`, { reason }))}
-  />
-)
+export const Dismiss = ({ finding }: { finding: FindingView }): JSX.Element => {
+  const { id, code, target } = finding
+  const isOrphan = code === 'orphan' || code === 'protected'
+  const hasForecast = isOrphan || code === 'undeclared'
+  return (
+    <Action
+      label={hasForecast ? 'Dismiss, only hide the finding' : 'Dismiss, delete nothing'}
+      role="approver"
+      effect={`${hasForecast ? 'This protects nothing, and sweeps still treat the resource as before.' : 'No machine is deleted or protected by this, and a bill continues.'} The finding stays closed until its evidence changes.`}
+      send={async (reason) => void (await call('POST', at`/findings/${id}/dismiss`, { reason }))}
+    >
+      {hasForecast && (
+        <p>
+          <AfterAction subject={id} action={{}} />{' '}
+          {code === 'orphan' && <HoldLink target={target.id}>To keep it, hold it instead.</HoldLink>}
+        </p>
+      )}
+    </Action>
+  )
+}
 
 /** A Swarm's plan is stored under its cluster id, and the other pages use its name. */
 export const Planner = ({ provider, backend, scope }: PlanView): JSX.Element => {
@@ -134,44 +170,6 @@ export const Planner = ({ provider, backend, scope }: PlanView): JSX.Element => 
   return <>{own ? `Swarm ${own.swarm || 'default'}` : backend}</>
 }
 
-/** What an approval would delete, such as `2 machines`. */
-export const pendingText = (plan: PlanView): string => {
-  const due = plan.removals.filter((entry) => (plan.state === 'begun' || plan.pending.includes(entry.target)) && isDeletedByPlan(entry))
-  const areMachines = due.every(({ kind }) => ['machine', 'instance', 'vm', 'server'].includes(kind))
-  const groups = count(due.length, plan.provider === 'swarm' ? 'release' : areMachines ? 'machine' : 'resource')
-  return due.some(({ rule }) => rule.endsWith('undeclared')) ? `objects of ${groups}` : groups
-}
-
-/** @param blocks the notices of what delays the plan's deletions */
-export const PlanActions = ({ plan, blocks }: { plan: PlanView; blocks: ComponentChildren }): JSX.Element => {
-  const send = (verb: string) => async (reason: string) =>
-    (await call<{ plan: PlanView }>('POST', at`/plans/${plan.id}/${verb}`, { reason })).plan.warning
-  const what = pendingText(plan)
-  const deletion = `${sentence(what)} will be permanently deleted, with all resources in the plan. Each is checked again first, and held ones are kept.`
-  return (
-    <>
-      <Action
-        label="Cancel plan, delete nothing"
-        role="approver"
-        effect="This plan then deletes nothing more. Orphans that need approval return in a new plan. A later sweep can delete any others, and a backstop still ends its machine."
-        send={send('drop')}
-      />
-      {plan.state === 'waiting' && plan.status?.code !== 'empty' && (
-        <Action
-          label={`Approve, delete ${what}`}
-          role="approver"
-          deletes
-          effect={plan.warning ? sentence(plan.warning) : deletion}
-          isBlocked={plan.warning !== undefined}
-          send={send('approve')}
-        >
-          {blocks}
-        </Action>
-      )}
-    </>
-  )
-}
-
 export const Freeze = ({ scope, name }: { scope?: string; name?: string }): JSX.Element | null => {
   const freezes = useData<{ freezes: FreezeView[] }>('/freezes').data?.freezes
   if (freezes?.some((one) => one.scope === (scope ?? '*'))) return null
@@ -179,18 +177,25 @@ export const Freeze = ({ scope, name }: { scope?: string; name?: string }): JSX.
     <Action
       label={scope ? 'Freeze deletions here' : 'Freeze all deletions'}
       role="operator"
-      effect={`Leasehold deletes no machine${scope ? ` of backend ${name}, or of any other backend in account ${scope},` : ''} until the freeze is lifted, even if its lease ends. Backstops are postponed, but can fire after a day without a coordinator.`}
+      effect={`Leasehold deletes no machine${scope ? ` of backend ${name}, or of any other backend in account ${scope},` : ''} until the freeze is lifted, even if its lease ends. Backstops are postponed, but can fire after seven days without a coordinator.`}
       send={async (reason) => (await call<{ freeze: FreezeView }>('POST', '/freezes', { scope, reason })).freeze.warning}
     />
   )
 }
 
-export const LiftFreeze = ({ freeze, where }: { freeze: FreezeView; where: string }): JSX.Element => (
+/** @param others where the other freezes are that still cover some of the same accounts */
+export const LiftFreeze = ({ freeze, where, others }: { freeze: FreezeView; where: string; others: string[] }): JSX.Element => (
   <Action
-    label="Lift freeze, resume deletions"
+    label={others.length === 0 ? 'Lift freeze, resume deletions' : 'Lift freeze'}
     role="operator"
     deletes
-    effect={`Deletions resume ${where}. Every machine that waits only for this freeze will be deleted at once.`}
+    effect={
+      others.length === 0
+        ? `Deletions resume ${where}. Everything that waits only for this freeze will be deleted at once.`
+        : `This lifts the freeze ${where}. Another freeze remains ${others.join(' and ')}, and still blocks deletions there.`
+    }
     send={async (reason) => (await call<{ freeze: FreezeView }>('DELETE', at`/freezes/${freeze.scope}`, { reason })).freeze.warning}
-  />
+  >
+    <AfterWideLift path={at`/freezes/${freeze.scope}/machines`} />
+  </Action>
 )

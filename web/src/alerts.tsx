@@ -1,7 +1,7 @@
 /** Notices for what is failing or stopped, each with its cause and since when. */
 import type { JSX } from 'preact'
 import { capThreshold } from '../../src/model/cost.ts'
-import type { BackendView, FailingBackendView, StatusView, TroubleView, UnverifiedView } from '../../src/model/wire/index.ts'
+import type { BackendView, FailingBackendView, FreezeView, StatusView, TroubleView, UnverifiedView } from '../../src/model/wire/index.ts'
 import { LiftFreeze } from './action.tsx'
 import { useData } from './api.ts'
 import { money } from './cost.tsx'
@@ -59,6 +59,9 @@ const FailingRemovals = ({ troubles }: { troubles: TroubleView[] }): JSX.Element
 export const Blocks = ({ failingBackends, stops, freezes, troubles, expiryPaused }: StatusView): JSX.Element => {
   const backends = useData<{ backends: BackendView[] }>(stops.length + freezes.length > 0 ? '/backends' : null).data?.backends
   const where = (scope: string): string => whereText(scope, backends)
+  const all = useData<{ freezes: FreezeView[] }>(freezes.length > 0 ? '/freezes' : null).data?.freezes ?? freezes
+  const overlapping = (own: string): string[] =>
+    all.flatMap(({ scope }) => (scope !== own && (scope === '*' || own === '*') ? [where(scope)] : []))
   return (
     <>
       {[...Map.groupBy(failingBackends, ({ scope, project, backend, work }) => `${work} ${scope ?? `${project}/${backend}`}`).values()].map(
@@ -82,7 +85,7 @@ export const Blocks = ({ failingBackends, stops, freezes, troubles, expiryPaused
             </strong>{' '}
             <Time at={freeze.createdAt} />: {freeze.reason}
           </span>
-          <LiftFreeze freeze={freeze} where={where(freeze.scope)} />
+          <LiftFreeze freeze={freeze} where={where(freeze.scope)} others={overlapping(freeze.scope)} />
         </Notice>
       ))}
       {troubles.length > 0 && <FailingRemovals troubles={troubles} />}

@@ -82,10 +82,12 @@ export const Why = ({ explained }: { explained: Explained }): JSX.Element => (
 export const KeepButtons = ({
   type,
   id,
+  name,
   explained,
 }: {
   type: HoldView['targetType']
   id: string
+  name?: string
   explained: Explained
 }): JSX.Element | null => {
   const blocking = new Set(explained.data?.explanation.heldBack.map(({ holdID }) => holdID))
@@ -96,6 +98,8 @@ export const KeepButtons = ({
   const verdict = explained.error?.code === 'not_found' ? 'gone' : explained.data?.explanation.verdict
   // A retained box is deleted with Stop, and the coordinator refuses to discard it.
   const isKept = (verdict === 'held' || verdict === 'protected') && explained.data?.explanation.reason !== 'held.retained'
+  // A hold must not wait for the explanation, and the coordinator checks the role.
+  const isOrphan = type === 'resource' && ['orphan', 'protected', undefined].includes(verdict) && !id.startsWith('swarm/')
   if (!holds) return null
   if (holds.length > 0)
     return (
@@ -107,7 +111,9 @@ export const KeepButtons = ({
     )
   return (
     <>
-      {verdict !== 'gone' && verdict !== 'foreign' && <AddHold type={type} id={id} />}
+      {verdict !== 'gone' && verdict !== 'foreign' && (
+        <AddHold type={type} id={id} name={name ?? explained.data?.explanation.name} isOrphan={isOrphan} />
+      )}
       {isKept && <Discard key={explained.data?.explanation.tree.fact} id={id} />}
     </>
   )
@@ -149,10 +155,12 @@ const Deletion = ({ removal }: { removal: ReceiptRemovalView }): JSX.Element => 
           Outcome: removal.result,
           Summary: sentence(removal.summary),
           Cause: sentence(removal.causeText),
-          'Ordered by': removal.orderedBy,
+          'Ordered by': removal.reason === undefined ? removal.orderedBy : `${removal.orderedBy}: ${removal.reason}`,
+          'Lease owner': removal.leaseOwner,
           'Approved by': approval && `${approval.approvedBy}: ${approval.reason ?? 'no reason'}`,
           Verified: removal.goneAt && <Time at={removal.goneAt} />,
-          Removal: <a href={link('removals', removal.removalID)}>{removal.removalID}</a>,
+          // A prune has no page of its own.
+          Removal: removal.provider === 'swarm' ? removal.removalID : <a href={link('removals', removal.removalID)}>{removal.removalID}</a>,
         }}
       />
       <Table

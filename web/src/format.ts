@@ -39,6 +39,7 @@ export const readable = (text: string): string =>
   text
     .replace(/\b(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d)?)(?:\.\d+)?(?:Z| UTC)/g, (_all, day, time) => localTime(`${day}T${time}Z`))
     .replace(new RegExp(` ?[[(]${verdictCode.source}[\\])]`, 'g'), '')
+    .replaceAll('orphan.not-the-bound-one', 'duplicate left by a failed create')
     .replace(verdictCode, (code) => code.replace('.', ', ').replaceAll('-', ' '))
     .replace(/\binFlight\b/g, 'in progress')
     .replace(/\bscope \*/g, 'all accounts')

@@ -1,10 +1,23 @@
 /** Holds and freezes, which block deletions. */
 import { Type } from 'typebox'
 import { addFreeze, addHold, listFreezes, listHolds, removeFreeze, removeHold } from '../../engine/admin/index.ts'
+import { previewFreezeLift, previewHoldLift } from '../../engine/admin/blocks/lift-preview.ts'
+import { liftOutcomes } from '../../model/keeping/lift.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byId, byScope, freezeBody, holdBody, unfreezeBody } from '../schemas/admin.ts'
-import { answer, closed, flag, may, nothing, ref, text, withoutNulls } from '../schemas/kinds.ts'
+import { answer, closed, flag, may, nothing, oneOf, ref, text, whole, withoutNulls } from '../schemas/kinds.ts'
 import { Freeze, Hold } from '../schemas/views.ts'
+
+const liftPreview = answer('What the lift would do, from the records. A keep label that no record shows may still keep a machine.', {
+  counts: Type.Object(Object.fromEntries(liftOutcomes.map((outcome) => [outcome, whole()])), {
+    description:
+      '`deleted`: its deletion resumes. `orphaned`: sweeps handle it again. `blocked`: another hold or freeze remains. `in-use`: nothing has ordered its deletion.',
+  }),
+  machines: Type.Array(
+    Type.Object({ key: text({ description: 'What to pass to `explain`.' }), name: text(), cloudID: text(), outcome: oneOf(liftOutcomes) }),
+    { description: 'At most 20, in the order of those outcomes.' },
+  ),
+})
 
 export const holdRoutes = (app: Api, { context }: Wiring): void => {
   const tags = ['holds']
@@ -44,6 +57,20 @@ export const holdRoutes = (app: Api, { context }: Wiring): void => {
       reply.code(201)
       return { hold }
     },
+  )
+  app.get(
+    '/v1/holds/:id/machines',
+    {
+      schema: {
+        operationId: 'previewHoldLift',
+        summary: 'List the machines that a hold covers',
+        tags,
+        params: byId,
+        querystring: nothing,
+        response: answers({ 200: liftPreview }),
+      },
+    },
+    (request) => previewHoldLift(context, request.actor, request.params.id),
   )
   app.delete(
     '/v1/holds/:id',
@@ -94,6 +121,20 @@ export const freezeRoutes = (app: Api, { context }: Wiring): void => {
       reply.code(201)
       return { freeze }
     },
+  )
+  app.get(
+    '/v1/freezes/:scope/machines',
+    {
+      schema: {
+        operationId: 'previewFreezeLift',
+        summary: 'List the machines that a freeze covers',
+        tags,
+        params: byScope,
+        querystring: nothing,
+        response: answers({ 200: liftPreview }),
+      },
+    },
+    (request) => previewFreezeLift(context, request.actor, request.params.scope),
   )
   app.delete(
     '/v1/freezes/:scope',

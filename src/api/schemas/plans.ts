@@ -28,7 +28,7 @@ export const planQuery = closed({
   project: may(text({ minLength: 1, description: 'Filter by project.' })),
   backend: may(text({ minLength: 1, description: 'Filter by backend.' })),
   state: may(oneOf(planStates, { description: 'Filter by state.' })),
-  open: may(flag({ description: 'Only plans that can still be approved or cancelled.' })),
+  open: may(flag({ description: 'Only plans that wait, are approved, or have an unfinished deletion.' })),
   limit: limit(),
 })
 export const planId = closed({ id: text({ minLength: 1, description: 'The plan id, or at least the first 12 characters of its hash.' }) })

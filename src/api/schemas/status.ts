@@ -59,6 +59,10 @@ export const SweepMode = component(
     origin: text({ description: '`default`, or the variable that sets the value.' }),
     intervalSeconds: Type.Number(),
     graceSeconds: Type.Number(),
+    lastSweepAt: may({
+      ...time(),
+      description: 'When the last sweep began, for the backend that was swept least recently. Missing before the first.',
+    }),
     canList: flag({ description: 'false: the provider does not support sweeps.' }),
     backends: whole({ description: 'How many backends it has; draining ones are not counted.' }),
   },

@@ -210,6 +210,7 @@ export const Explanation = component(
     key: text(),
     type: text({ description: 'The subject that the key identifies.' }),
     subject: text(),
+    name: may(text({ description: 'The name under which findings list it.' })),
     project: textOrNull(),
     verdict: text(),
     reason: textOrNull({ description: "The reason code of a sweep's verdict." }),

@@ -1,7 +1,6 @@
 /** Explains a removal by asking its state machine what it would do now. What only a read can show comes from the last pass. */
 import { iso } from '../../lib/iso-time.ts'
 import { closeCommand } from '../../model/account.ts'
-import { waitText } from '../../model/budget.ts'
 import { withBlocks, type Blocker, type Cause, type Outlook } from '../../model/explain/forecast.ts'
 import { advice, enableDeletion, step, stopStep, type Step } from '../../model/explain/next-step.ts'
 import { lostAccountStep } from '../../model/explain/outside-changes.ts'
@@ -35,7 +34,7 @@ export const deleted = (key: string, at: number | null): Outlook => ({
 })
 
 /** The call is waiting for its account's rate limit. */
-export const waiting = (until: number): Blocker => ({ what: waitText(until), until })
+export const waiting = (until: number): Blocker => ({ what: "waiting for the account's rate limit", until })
 
 type Answer = Pick<Conclusion, 'text' | 'heldBack'> & Partial<Pick<Conclusion, 'verdict' | 'reason'>> & { outlook: Outlook }
 

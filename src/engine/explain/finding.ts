@@ -139,6 +139,13 @@ const concludeVanished = (row: FindingRow, { owner }: Scene, goneAt: number): Co
   }
 }
 
+const wasResolvedByPerson = (row: FindingRow): boolean => row.reviewed_by !== null && row.dismissed_at === null
+
+const unlisted = (row: FindingRow): Conclusion => {
+  const text = `The resource is gone, or no longer has the tags in question: a complete sweep at ${iso(row.resolved_at ?? 0)} did not report it.`
+  return { verdict: 'ended', reason: null, text, heldBack: [], outlook: { standing: 'no-effect', headline: text, next: [] } }
+}
+
 const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion => {
   const owner = scene?.owner
   const open = owner?.removals.findLast((one) => one.attempt_id === row.attempt_id && isOpenRemoval(one.state))
@@ -146,6 +153,9 @@ const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion
   const { goneAt } = readEvidence(row)
   const wasCalled = owner?.removals.some((one) => one.attempt_id === row.attempt_id && (one.started_at ?? 0) >= row.first_seen_at)
   if (scene && goneAt !== undefined && !wasCalled) return concludeVanished(row, scene, goneAt)
+  // A clone has the tags of an attempt whose removal says nothing about it.
+  if (row.code === 'contradiction' && readEvidence(row).verdict !== undefined && row.attempt_id === null && !wasResolvedByPerson(row))
+    return unlisted(row)
   const gone = owner?.removals.some((one) => one.state === 'gone' && one.attempt_id === row.attempt_id) === true
   return gone
     ? {
@@ -198,6 +208,7 @@ const explanationOf = (
   type: row.target_type === 'resource' ? 'resource' : 'finding',
   project: row.project,
   subject: subjectText(row),
+  name: row.target_name,
 })
 
 const outlookOf = (row: FindingRow, next: readonly Step[], now: number): Outlook | undefined => {
@@ -262,7 +273,8 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const mine = owner?.project === row.project ? owner : undefined
   const scene = mine && (await loadScene(session, context, mine, now))
   const rest = mine ? ownerNodes({ ...mine, findings: mine.findings.filter((one) => one.id !== row.id) }) : []
-  const pruned = row.code === 'undeclared' ? await explainUndeclared(session, fromRow(row, [sightings(row)], [], now), row, now) : null
+  const pruned =
+    row.code === 'undeclared' ? await explainUndeclared(session, context, fromRow(row, [sightings(row)], [], now), row, now) : null
   if (pruned) return pruned
   if (row.state === 'resolved') {
     const isElsewhere = owner && !mine && (await newerFindings(session)).some((one) => one.ref === ref && hasGuessedProject(one))

@@ -7,6 +7,8 @@ import type { Explanation, ExplanationNode, Blocker } from '../../model/explain/
 export interface Explained extends Explanation {
   /** The kind of thing that the key resolved to. */
   type: string
+  /** The name under which findings list it. */
+  name?: string
   project: string | null
   /** A sweep verdict, `gone`, `unknown`, `ended`, or a value specific to the type, such as a sweep's outcome. */
   verdict: string

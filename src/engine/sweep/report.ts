@@ -87,9 +87,12 @@ const savedOf = (planned: Planned | null): Pick<SweepReport, 'saved'> => {
   return { saved: { id: plan.id, why: plan.why, limit: plan.limit, targets } }
 }
 
+const isOrphanBeingDeleted = ({ verdict, evidence }: Classified): boolean =>
+  verdict.reason === 'inFlight.removal-open' && evidence?.removals.some(({ open, isOfOrphan }) => open && isOfOrphan) === true
+
 const foundOf = (classified: readonly Classified[]): NonNullable<SweepReport['found']> =>
   classified
-    .filter(({ verdict }) => reasonOf(verdict.reason).finding)
+    .filter((one) => reasonOf(one.verdict.reason).finding || isOrphanBeingDeleted(one))
     .slice(0, mostNamed)
     .map(({ target, group, verdict }) => ({ target, name: redact(group.members[0]?.name ?? target), reason: verdict.reason }))
 

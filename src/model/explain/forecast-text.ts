@@ -263,7 +263,7 @@ const enderOf = ({ by, action, condition }: End): string => {
 }
 
 const blockNames: Partial<Record<string, string>> = { sign: 'keep label or protection' }
-const blockName = ({ kind = 'review' }: Blocker): string => blockNames[kind] ?? kind
+const blockName = ({ kind = 'review', id = 'report' }: Blocker): string => (kind === 'mode' ? `${id} mode` : (blockNames[kind] ?? kind))
 
 /** The blocks that only a person lifts; null if there are none. */
 const blockedText = ({ ends }: Forecast): string | null => {

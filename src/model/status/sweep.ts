@@ -49,5 +49,5 @@ export const sweepStatus = (sweep: SweepView, needsReview = false, dismissed = 0
   ].filter(Boolean)
   const code = sweep.outcome === 'clean' && (needsReview || found.length > 0) ? 'completed' : (sweep.outcome ?? 'unknown')
   const tones: Record<string, ShownStatus['tone']> = { clean: 'good', failed: 'bad' }
-  return { code, text: [code, ...found].join(', '), tone: tones[code] ?? 'warn' }
+  return { code, text: [code === 'unsettled' ? 'needs another sweep' : code, ...found].join(', '), tone: tones[code] ?? 'warn' }
 }

@@ -41,6 +41,8 @@ export interface SweepModeView {
   origin: string
   intervalSeconds: number
   graceSeconds: number
+  /** When the last sweep began, for the backend that was swept least recently. Missing before the first. */
+  lastSweepAt?: string
   /** false: the provider does not support sweeps. */
   canList: boolean
   /** How many backends it has; draining ones are not counted. */

@@ -214,6 +214,8 @@ export interface ExplanationView {
   /** The subject that the key identifies. */
   type: string
   subject: string
+  /** The name under which findings list it. */
+  name?: string
   project: string | null
   verdict: string
   /** The reason code of a sweep's verdict. */

@@ -8,6 +8,7 @@ import { changedQuery, link, linkOfTarget, route } from '../route.ts'
 import { Badge, Card, Empty, Fields, Json, Load, LoadPage, NotFound, Page, Table, Time, type Back, type Columns } from '../ui.tsx'
 
 const pageSize = 50
+const mostOfPlan = 5
 
 type Target = EventView['targets'][number]
 
@@ -29,8 +30,10 @@ const Targets = ({ targets }: Pick<EventView, 'targets'>): JSX.Element => (
 /** An orphan's events also name the box that it was created for, which may be in use with another machine. */
 const subjectsOf = (event: EventView): Target[] => {
   const ofType = (...types: string[]): Target[] => event.targets.filter(({ type }) => types.includes(type))
-  const candidates = [ofType('lease'), ofType('resource', 'release'), event.targets.filter((target) => target === subjectOf(event))]
-  return candidates.find((targets) => targets.length > 0) ?? []
+  // A group's first resource is its machine, which tells a lease's machines apart.
+  const resources = ofType('resource', 'release').slice(0, ofType('plan').length > 0 ? mostOfPlan : 1)
+  const named = [...ofType('lease'), ...resources]
+  return named.length > 0 ? named : event.targets.filter((target) => target === subjectOf(event))
 }
 
 const back: Back = ['#/events', 'Events']

@@ -1,7 +1,8 @@
 /** The pages of a finding, a resource and a removal. */
 import type { JSX } from 'preact'
 import { findingCodes, type FindingCode } from '../../../src/model/codes.ts'
-import type { FindingView } from '../../../src/model/wire/index.ts'
+import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
+import type { FindingView, LeaseView } from '../../../src/model/wire/index.ts'
 import type { RemovalView } from '../../../src/model/wire/removals.ts'
 import { Discard, Dismiss, Resolve } from '../action.tsx'
 import { at, useData } from '../api.ts'
@@ -13,6 +14,10 @@ import { link, linkOfTarget, releaseKey } from '../route.ts'
 import { Badge, Card, Command, Fields, Json, LoadPage, Page, Table, Time, type Back } from '../ui.tsx'
 
 const back: Back = ['#/review', 'Review']
+
+const LeaseLink = ({ id }: { id: string }): JSX.Element => (
+  <a href={link('leases', id)}>{useData<{ lease: LeaseView }>(at`/leases/${id}`, 'once').data?.lease.slug ?? id}</a>
+)
 
 const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
   const { target, code, state, project, backend, quarantine, review } = finding
@@ -51,7 +56,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
           of={{
             Message: messageOf(finding),
             Subject: address ? <a href={address}>{id}</a> : id,
-            Lease: typeof lease === 'string' && <a href={link('leases', lease)}>{lease}</a>,
+            Lease: typeof lease === 'string' && <LeaseLink id={lease} />,
             Backend: project && backend && <a href={link('backends', project, backend)}>{backend}</a>,
             Cost: ['orphan', 'protected', 'untracked'].includes(code) && <Hourly of={finding} />,
             'First seen': <Time at={finding.firstSeenAt} />,
@@ -77,8 +82,14 @@ export const Finding = ({ id }: { id: string }): JSX.Element => (
 
 export const Resource = ({ id }: { id: string }): JSX.Element => {
   const explained = useExplanation(id)
+  const name = explained.data?.explanation.name
   return (
-    <Page title={id} back={back} actions={<KeepButtons type={id.includes('/') ? 'resource' : 'instance'} id={id} explained={explained} />}>
+    <Page
+      title={name ?? id}
+      lead={name !== undefined && name !== id && id}
+      back={back}
+      actions={<KeepButtons type={id.includes('/') ? 'resource' : 'instance'} id={id} explained={explained} />}
+    >
       <Why explained={explained} />
       {/* The receipts of a box that is in use are those of its orphans. */}
       {explained.data?.explanation.verdict !== 'tracked' && <Receipt subject={id} />}
@@ -100,7 +111,7 @@ export const Removal = ({ id }: { id: string }): JSX.Element => (
         <Card title="Details">
           <Fields
             of={{
-              Cause: sentence(words(removal.cause)),
+              Cause: verdictReasons[removal.cause as VerdictReason]?.text ?? sentence(words(removal.cause)),
               Lease: removal.leaseID && <a href={link('leases', removal.leaseID)}>{removal.leaseSlug ?? removal.leaseID}</a>,
               Ordered: <Time at={removal.openedAt} />,
               Problem: removal.reason && sentence(removal.reason),

@@ -70,7 +70,9 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
         <>
           {status?.code === 'active' && <Renew lease={lease} />}
           {status?.code === 'active' && <Extend lease={lease} />}
-          {cleanup.state !== 'gone' && cleanup.state !== 'returned' && <KeepButtons type="lease" id={id} explained={explained} />}
+          {cleanup.state !== 'gone' && cleanup.state !== 'returned' && (
+            <KeepButtons type="lease" id={id} name={lease.slug} explained={explained} />
+          )}
           {canStop(lease) && <Stop lease={lease} />}
         </>
       }

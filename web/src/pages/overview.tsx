@@ -201,9 +201,12 @@ const Charts = ({ activity }: { activity: ActivityView[] }): JSX.Element => {
   )
 }
 
+const mostOrphans = 5
+
 export const Overview = (): JSX.Element => {
   const status = useData<{ status: StatusView }>('/status')
-  const orphans = useData<{ findings: FindingView[] }>(withQuery('/findings', { ...orphanQuery, limit: 5 }))
+  const orphans = useData<{ findings: FindingView[] }>(withQuery('/findings', { ...orphanQuery, limit: mostOrphans + 1 }))
+  const hasMoreOrphans = (orphans.data?.findings.length ?? 0) > mostOrphans
   const costs = useData<{ costs: Costs }>('/costs')
   const expensive = useData<{ machines: MachineView[] } & LeftOut>('/machines?limit=5')
   const activity = useData<{ activity: ActivityView[] }>('/activity')
@@ -223,8 +226,8 @@ export const Overview = (): JSX.Element => {
               </div>
             </div>
             {now.running.count > 0 && <Running {...now} />}
-            <Card title="Orphans" aside={<a href="#/review">All orphans and removals</a>}>
-              <Load from={orphans}>{({ findings }) => <Orphans findings={findings} />}</Load>
+            <Card title="Orphans" aside={<a href="#/review">{hasMoreOrphans && `The first ${mostOrphans}. `}All orphans and removals</a>}>
+              <Load from={orphans}>{({ findings }) => <Orphans findings={findings.slice(0, mostOrphans)} />}</Load>
             </Card>
           </>
         )}

@@ -1,10 +1,12 @@
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import type { PlannedRemoval, PlanView } from '../../../src/model/wire/index.ts'
-import { PlanActions, Planner } from '../action.tsx'
+import { Planner } from '../action.tsx'
 import { BlocksOf } from '../alerts.tsx'
 import { at, useData } from '../api.ts'
 import { readable, sentence, shortPlanId, words } from '../format.ts'
+import { dueEntries, PlanActions } from '../plan-actions.tsx'
 import { link } from '../route.ts'
 import { Card, Fields, LoadPage, Notice, Page, StatusCell, Table, Time, type Back } from '../ui.tsx'
 
@@ -37,13 +39,22 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
   const isBlocked = plan.removals.some(({ status }) => status?.code === 'frozen' || status?.code === 'held')
   const canCancel = plan.state === 'waiting' || plan.state === 'approved' || (plan.state === 'begun' && isBlocked)
   const blocks = isOpen && <BlocksOf place={plan} />
+  const [leftOut, setLeftOut] = useState<ReadonlySet<string>>(new Set())
+  const choices = new Set(plan.state === 'waiting' && plan.provider !== 'swarm' ? dueEntries(plan).map(({ target }) => target) : [])
+  const toggle = (target: string): void =>
+    setLeftOut(new Set(leftOut.has(target) ? [...leftOut].filter((other) => other !== target) : [...leftOut, target]))
+  const choiceOf = ({ target }: PlannedRemoval): JSX.Element | null =>
+    choices.has(target) ? (
+      <input type="checkbox" aria-label={`Approve ${target}`} checked={!leftOut.has(target)} onChange={() => toggle(target)} />
+    ) : null
+  const canChoose = choices.size > 1 || leftOut.size > 0
   return (
     <Page
       title={`Plan ${shortPlanId(plan.id)}`}
       badge={plan.status}
       back={back}
       lead={plan.why && sentence(plan.why)}
-      actions={canCancel && <PlanActions plan={plan} blocks={blocks} />}
+      actions={canCancel && <PlanActions plan={plan} leftOut={leftOut} blocks={blocks} />}
     >
       {blocks}
       {plan.warning && plan.state === 'dropped' && (
@@ -53,10 +64,11 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
         </Notice>
       )}
       {plan.lastCancelled && <Notice tone="warn">{sentence(plan.lastCancelled)}</Notice>}
-      <Card title="What it deletes">
+      <Card title="What it deletes" aside={canChoose && <small class="muted">Untick an entry to approve only the others.</small>}>
         <Table
           rows={plan.removals}
           columns={{
+            ...(canChoose ? { Select: choiceOf } : {}),
             Orphan: ({ name, target, findingID }) => (
               <>
                 <a href={findingID ? link('findings', findingID) : link('resources', target)}>{name}</a>
@@ -74,6 +86,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
             Deletion: (removal) => (
               <>
                 <StatusCell status={removal.status} />
+                {removal.lastCancelled && removal.lastCancelled !== plan.lastCancelled && <small>{sentence(removal.lastCancelled)}</small>}
                 {removal.backstop && <small class="muted">{readable(removal.backstop)}</small>}
               </>
             ),

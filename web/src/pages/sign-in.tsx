@@ -1,6 +1,7 @@
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { call, secret, sessionEnded, setSecret, useData, type ApiError } from '../api.ts'
+import { lastWarning } from '../dialog.tsx'
 import { sentence } from '../format.ts'
 import { finishOidc, startOidc } from '../oidc.ts'
 import { replace, route } from '../route.ts'
@@ -36,6 +37,16 @@ export const SignIn = (): JSX.Element => {
     sessionStorage.removeItem(destinationKey)
   }
   const start = (token: string): void => void call<{ secret: string }>('POST', '/session', { secret: token }).then(enter, fail)
+  const changeSession = async (session: { secret: string }): Promise<void> => {
+    await signOut()
+    const unrevoked = signOutProblem.get()
+    enter(session)
+    if (unrevoked) lastWarning.set(`The previous session was not revoked, and stays valid for up to 12 hours. ${sentence(unrevoked)}`)
+  }
+  const keepSession = (): void => {
+    replace('#/')
+    lastWarning.set('This sign-in link has expired or was already used, so you are still signed in as before.')
+  }
   useEffect(() => void finishOidc()?.then(enter, fail), [])
   useEffect(() => {
     document.title = 'Sign in · Leasehold'
@@ -44,7 +55,7 @@ export const SignIn = (): JSX.Element => {
     replace('#/sign-in')
     // A link works once, so reopening it must not end the session that it began.
     if (secret.get() === null) start(code)
-    else void call<{ secret: string }>('POST', '/session', { secret: code }).then(enter, () => replace('#/'))
+    else void call<{ secret: string }>('POST', '/session', { secret: code }).then(changeSession, keepSession)
   }, [code])
   const submit = (event: JSX.TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault()

@@ -20,8 +20,12 @@ const mostTroubles = 20
 export const sweepModes = async (session: Session, context: EngineContext, { project }: Actor): Promise<SweepModeView[]> => {
   const backends = (await listBackends(session, project)).filter((row) => row.deleted_at === null)
   const names = new Set([...context.providers.keys(), ...backends.map((row) => row.provider)])
+  const cleanups = await session.db.selectFrom('cleanups').select(['id', 'listed_at']).execute()
+  const listedAt = new Map(cleanups.map((row) => [row.id, row.listed_at]))
   return [...names].toSorted().map((provider) => {
     const settings = context.sweepSettings(provider)
+    const own = backends.filter((row) => row.provider === provider)
+    const sweptAt = own.flatMap((row) => listedAt.get(`${row.project}/${row.name}`) ?? [])
     return {
       provider,
       mode: settings.mode.value,
@@ -29,7 +33,8 @@ export const sweepModes = async (session: Session, context: EngineContext, { pro
       intervalSeconds: settings.intervalMs.value / 1000,
       graceSeconds: settings.graceMs.value / 1000,
       canList: context.providers.get(provider)?.list !== undefined,
-      backends: backends.filter((row) => row.provider === provider).length,
+      backends: own.length,
+      ...(sweptAt.length > 0 && { lastSweepAt: iso(Math.min(...sweptAt)) }),
     }
   })
 }

@@ -13,7 +13,7 @@ import {
   resourcesOf,
   stoppedOf,
 } from '../../../model/removal/record.ts'
-import { canWithdraw, isOrphanCause, isOverRemoval } from '../../../model/removal/state.ts'
+import { canWithdraw, isOpenRemoval, isOrphanCause, isOverRemoval } from '../../../model/removal/state.ts'
 import { awaitsAcknowledgement, missingText, type Acknowledged, type Seen } from '../../../model/removal/stopped.ts'
 import { isLeftByFork } from '../../../model/installation/stop.ts'
 import type { RemovalView } from '../../../model/wire/removals.ts'
@@ -256,3 +256,7 @@ const planOf = (row: RemovalRow): string | undefined => objectIn<RemovalEvidence
 /** The removals that have made no delete call, by the id of the plan that started them. */
 export const untouchedByPlan = async (session: Session, project: string | null): Promise<Map<string, RemovalRow[]>> =>
   Map.groupBy((await unfinishedRemovals(session, project)).filter(isUntouched), (row) => planOf(row) ?? '')
+
+/** The ids of the plans that have started a removal which is not finished, such as a failing one. */
+export const unfinishedPlanIds = async (session: Session, project: string | null): Promise<string[]> =>
+  (await unfinishedRemovals(session, project)).flatMap((row) => (isOpenRemoval(row.state) ? (planOf(row) ?? []) : []))

@@ -31,7 +31,7 @@ import { refOf } from '../../sweep/plan.ts'
 import { isDeletedByPlan, planStatus } from '../../../model/status/plan.ts'
 import { orphanBackstops } from '../../explain/orphan-backstops.ts'
 import { deletesOrphans } from '../../../model/settings/sweep.ts'
-import { untouchedByPlan } from '../leases/removal-review.ts'
+import { unfinishedPlanIds } from '../leases/removal-review.ts'
 import { lastCancellations, lastCancelledOf } from './plan-history.ts'
 import { splitPlan } from './plan-split.ts'
 import { entriesWithStatus, isOutdated, type EntryWithStatus } from './plan-status.ts'
@@ -171,7 +171,7 @@ export const listPlans = async (
   const rows = await context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
     const filter = { project, backend: input.backend ?? null, state: input.state ?? null, limit: input.limit }
-    return list(session, input.open ? { ...filter, openOr: [...(await untouchedByPlan(session, project)).keys()] } : filter)
+    return list(session, input.open ? { ...filter, openOr: await unfinishedPlanIds(session, project) } : filter)
   })
   return namedViews(context, rows)
 }

@@ -25,7 +25,6 @@ const dryRunsAtOnce = 4
 /** The most orphans shown with a sweep; `leasehold findings` lists all. */
 const mostOrphans = 200
 /** Each forecast takes about 10 ms in a large account. */
-const mostForecasts = 25
 
 export interface SweepInput {
   project?: string
@@ -234,6 +233,5 @@ export const getSweep = async (context: EngineContext, actor: Actor, id: string)
   })
   const [sweep = view] = await withDismissed(context, actor, [view])
   if (found === undefined) return sweep
-  const first = await withTargetForecasts(context, actor, found.slice(0, mostForecasts))
-  return { ...sweep, found: [...first, ...found.slice(mostForecasts)] }
+  return { ...sweep, found: await withTargetForecasts(context, actor, found) }
 }

@@ -1,0 +1,27 @@
+/** What lifting a hold or freeze means for a machine that it covers, as far as the records show. */
+import type { MachineKind } from '../wire/cost.ts'
+
+/** In the order in which they are shown. */
+export const liftOutcomes = ['deleted', 'orphaned', 'blocked', 'in-use'] as const
+export type LiftOutcome = (typeof liftOutcomes)[number]
+
+export interface CoveredMachine {
+  kind: MachineKind
+  /** Its deletion was ordered or approved. */
+  isOrdered: boolean
+  /** Another hold or freeze covers it. */
+  isOtherwiseKept: boolean
+}
+
+export const outcomeOfLift = ({ kind, isOrdered, isOtherwiseKept }: CoveredMachine): LiftOutcome => {
+  const isEnding = isOrdered || kind === 'held' || kind === 'deleting'
+  if (!isEnding && kind !== 'orphan') return 'in-use'
+  if (isOtherwiseKept) return 'blocked'
+  return isEnding ? 'deleted' : 'orphaned'
+}
+
+export interface LiftPreview {
+  counts: Record<LiftOutcome, number>
+  /** The first 20, those that would be deleted first. `key` is what to pass to `explain`. */
+  machines: { key: string; name: string; cloudID: string; outcome: LiftOutcome }[]
+}
