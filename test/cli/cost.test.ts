@@ -71,3 +71,16 @@ it('words the running total and the caps of status', () => {
     'web: 10.00 USD of 10.00 USD; reached, so new leases are refused',
   ])
 })
+
+it('adds up the usage in each currency', async () => {
+  const row = { project: 'web', owner: 'ci', hours: 1, unpricedHours: 0 }
+  const rows = [
+    [['USD', 1.5]],
+    [
+      ['EUR', 2],
+      ['USD', 3],
+    ],
+  ].map((sums) => ({ ...row, cost: sums.map(([currency, amount]) => ({ currency, amount })) }))
+  coordinator.override = () => ({ status: 200, body: { usage: { from: 'a', to: 'b', rows } } })
+  expect((await box.run(['usage'])).err).toContain('Total: 2.00 EUR + 4.50 USD')
+})

@@ -110,6 +110,8 @@ browserSuite('deciding about one orphan', () => {
     expect([chosen, ...rest].map(({ target }) => runs(target))).toEqual([false, true, true, true, true])
 
     await visit(`events?target=${leases.beta.cloudID}`)
+    await page.getByRole('row', { name: /Verified deletion.*another machine of the same box/ }).waitFor()
+    expect(await page.getByRole('row', { name: /ready.*another machine/ }).count()).toBe(0)
     await shows(`resource ${chosen.target.split('/').at(-1)}`, 'events')
     await visit(`findings/${(await orphanOf('alpha')).id}`)
     await press('Lift hold')

@@ -81,6 +81,22 @@ describe("a lease's duplicate", () => {
   })
 })
 
+it('says that a clone is gone once no sweep lists it, and not when a person resolves its finding', async () => {
+  const e = await open('report', { group: 'machine' })
+  e.cloud.copy((await e.box()).machine)
+  const finding = async () => {
+    await e.sweep()
+    return (await e.findings())[0]
+  }
+  const first = await finding()
+  await e.cli(`findings resolve ${first.id} --reason seen`)
+  expect((await e.cli(`explain ${first.id}`)).out).not.toContain('is gone')
+  const { id, target } = await finding()
+  e.cloud.end(target.id.split('/').at(-1))
+  await e.sweep()
+  for (const key of [id, target.id]) expect((await answer(e, key)).join()).toContain('The resource is gone')
+})
+
 describe('a receipt', () => {
   it("shows a stop's reason if one was given, and the lease's owner", async () => {
     const e = await open('report')

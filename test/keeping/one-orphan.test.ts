@@ -1,9 +1,22 @@
 /** A decision belongs to the orphan, and not to a plan or a finding. */
 import { describe, expect, it } from 'vitest'
-import { addFreeze, addHold, approvePlan, dropPlan, getPlan, listFindings, removeFreeze, removeHold } from '../../src/engine/admin/index.ts'
+import {
+  addFreeze,
+  addHold,
+  approvePlan,
+  dropPlan,
+  getPlan,
+  getSweep,
+  listFindings,
+  removeFreeze,
+  removeHold,
+} from '../../src/engine/admin/index.ts'
+import { previewHoldLift } from '../../src/engine/admin/blocks/lift-preview.ts'
+import { releaseLease } from '../../src/engine/leases/index.ts'
 import { reviewFinding } from '../../src/engine/admin/sweeps/finding-review.ts'
 import { loadWait } from '../../src/engine/sweep/approval-wait.ts'
 import { drain } from '../support/drain.ts'
+import { elapse } from '../support/elapse.ts'
 import { root } from '../support/engine.ts'
 import { cliOn } from './cli.ts'
 import { world } from './orphan-world.ts'
@@ -220,4 +233,44 @@ it("shows each orphan's latest cancellation in a later plan", async () => {
   await e.hold(third)
   await e.sweep(2)
   expect(Object.values(await notes())).toEqual([expect.stringMatching(/still unsure$/), expect.stringMatching(/still unsure$/)])
+})
+
+it('lists an approved plan as open while its deletion fails, and not once it has finished', async () => {
+  const { e, plan } = await planned(1)
+  e.cloud.addFault({ operation: 'delete', effect: 'error-before', count: null, lengthMs: null, page: null, location: null, kind: null })
+  await approvePlan(e.context, root, plan.id, 'seen')
+  await e.sweep()
+  expect(await e.open()).toMatchObject([{ id: plan.id, status: { code: 'failing' } }])
+  e.cloud.clearFaults()
+  await e.sweep(2)
+  expect(await e.open()).toEqual([])
+})
+
+it('previews the lift of a wide hold from the records, with at most 20 names', async () => {
+  const e = await world('report')
+  const [orphan] = await e.ripe(1)
+  const boxes = []
+  for (let left = 22; left > 0; left -= 1) boxes.push(await e.box())
+  const { id } = await addHold(e.context, root, { targetType: 'project', targetID: 'default', reason: 'audit' })
+  const [ending, held] = boxes
+  await addHold(e.context, root, { targetType: 'lease', targetID: held.lease.id, reason: 'mine' })
+  for (const { lease } of [ending, held]) await releaseLease(e.context, root, lease.id, {})
+  await drain(e.engine)
+  const readOnly = { ...e.context, store: { now: () => e.store.now(), read: (body) => e.store.read(body) } }
+  const { counts, machines } = await previewHoldLift(readOnly, root, id)
+  expect([counts, machines.length]).toEqual([{ deleted: 1, orphaned: 1, blocked: 1, 'in-use': 20 }, 20])
+  expect(machines.slice(0, 3).map(({ cloudID }) => cloudID)).toEqual([ending.machine, orphan.machine, held.machine])
+  await removeHold(e.context, root, id)
+  await e.pass(1)
+  expect(existing(e, [ending, orphan, held])).toEqual([false, true, true])
+})
+
+it('gives a forecast for every orphan of a sweep, and the age of that sweep', async () => {
+  const e = await world('report')
+  const { run } = await cliOn(e)
+  for (let left = 26; left > 0; left -= 1) await e.orphan()
+  const { found } = await getSweep(e.context, root, (await e.sweep()).id)
+  expect(found.filter(({ forecast }) => forecast)).toHaveLength(26)
+  await elapse(e.store, 300_000)
+  expect((await run('status')).out).toMatch(/simulated: report .*last 5m ago/)
 })

@@ -3,6 +3,7 @@ import type { ExplanationNode, Blocker } from '../../model/explain/index.ts'
 import { withNotes, type Cause, type Outlook } from '../../model/explain/forecast.ts'
 import { advice, holdStep, step, type Step } from '../../model/explain/next-step.ts'
 import { approvalOutlook, outlooks } from '../../model/explain/sweep-outlook.ts'
+import { identitiesOf } from '../../model/removal/record.ts'
 import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
 import { counted } from '../../lib/counted.ts'
 import { iso } from '../../lib/iso-time.ts'
@@ -139,6 +140,16 @@ const concludeVanished = (row: FindingRow, { owner }: Scene, goneAt: number): Co
   }
 }
 
+/** A clone has the tags of an attempt whose records and removal say nothing about it. */
+const isUnrecorded = (row: FindingRow, owner: Scene['owner'] | undefined): boolean => {
+  const [leader] = resourcesOf(row)
+  const recorded = [
+    ...(owner?.attempts ?? []).map((one) => one.immutable_id),
+    ...(owner?.removals ?? []).flatMap(identitiesOf).map((one) => one.immutableId),
+  ]
+  return row.code === 'contradiction' && leader?.immutableId !== undefined && !recorded.includes(leader.immutableId)
+}
+
 const wasResolvedByPerson = (row: FindingRow): boolean => row.reviewed_by !== null && row.dismissed_at === null
 
 const unlisted = (row: FindingRow): Conclusion => {
@@ -153,9 +164,7 @@ const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion
   const { goneAt } = readEvidence(row)
   const wasCalled = owner?.removals.some((one) => one.attempt_id === row.attempt_id && (one.started_at ?? 0) >= row.first_seen_at)
   if (scene && goneAt !== undefined && !wasCalled) return concludeVanished(row, scene, goneAt)
-  // A clone has the tags of an attempt whose removal says nothing about it.
-  if (row.code === 'contradiction' && readEvidence(row).verdict !== undefined && row.attempt_id === null && !wasResolvedByPerson(row))
-    return unlisted(row)
+  if (isUnrecorded(row, owner) && !wasResolvedByPerson(row)) return unlisted(row)
   const gone = owner?.removals.some((one) => one.state === 'gone' && one.attempt_id === row.attempt_id) === true
   return gone
     ? {

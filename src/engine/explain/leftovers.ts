@@ -1,5 +1,5 @@
 /** Explains the resources that remain after their machine is gone. */
-import { type Blocker, withNotes } from '../../model/explain/forecast.ts'
+import type { Blocker } from '../../model/explain/forecast.ts'
 import { enableDeletion, step } from '../../model/explain/next-step.ts'
 import { afterQuarantine, undecided } from '../../model/explain/sweep-outlook.ts'
 import type { FindingRow } from '../../store/findings.ts'
@@ -87,13 +87,12 @@ export const withUnswept = (gone: Conclusion, scene: Scene, stops: readonly Bloc
 /** Names the other machines that the lease's creates left. No forecast of its own box covers them. */
 export const withDuplicates = (own: Conclusion, scene: Scene, targets: readonly string[]): Conclusion => {
   if (targets.length === 0 || !own.outlook) return own
-  const note = `Another machine of this lease still runs, and is not deleted with its box: ${targets.join(', ')}.`
   const checks = targets.map((target) => step(`explain ${target}`, 'check that machine'))
   const isOver = own.outlook.standing === 'deleted' || own.outlook.standing === 'never-created'
   const outlook = isOver
     ? { ...undecided(scene), remaining: targets, next: checks }
     : { ...own.outlook, next: [...own.outlook.next, ...checks] }
-  return { ...own, outlook: withNotes(outlook, note) }
+  return { ...own, outlook: { ...outlook, duplicates: targets } }
 }
 
 export const leftoverNode = (finding: FindingRow, leftover: Explained) =>

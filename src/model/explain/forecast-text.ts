@@ -211,7 +211,10 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
     ...notes,
     ...(readAt === null ? [] : [`This is based on a read of the provider at ${iso(readAt)}.`]),
   ]
-  const spared = stays.length > 0 ? [`Leasehold will not delete ${stays.join(' or ')}.`] : []
+  const spared = [
+    ...(stays.length > 0 ? [`Leasehold will not delete ${stays.join(' or ')}.`] : []),
+    ...(forecast.duplicates ?? []).map((target) => `Another machine of this lease still runs, and is not deleted with its box: ${target}.`),
+  ]
   // A fleet has only notes, one for each box.
   if (lines.length === 0) return [...remarks, ...fallbacks.flat(), ...spared]
   return [[headline], ...lines, remarks, ...fallbacks, spared].map((sentences) => sentences.join(' ')).filter((line) => line !== '')

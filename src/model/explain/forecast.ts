@@ -161,6 +161,8 @@ export interface Outlook {
   remaining?: readonly string[]
   /** Members of the group that outlast every end. */
   stays?: readonly string[]
+  /** Other machines of the same lease, which no end covers. */
+  duplicates?: readonly string[] | undefined
   /** When the provider was read, if that was before now and the forecast depends on it. */
   readAt?: number | undefined
   /** Sentences that promise nothing. */
@@ -168,7 +170,7 @@ export interface Outlook {
   next: readonly Step[]
 }
 
-export interface Forecast extends Pick<Outlook, 'headline' | 'machine'> {
+export interface Forecast extends Pick<Outlook, 'headline' | 'machine' | 'duplicates'> {
   /** It describes the state after an action that has not been taken. */
   isPreview?: boolean | undefined
   outlastsBackstop?: Backstop['outlasting']
@@ -283,10 +285,11 @@ export const forecastOf = (outlook: Outlook): Forecast => {
   const ends = [...own, ...timers].toSorted((a, b) => rankOf(a) - rankOf(b) || Number(isUnlikely(a)) - Number(isUnlikely(b)))
   const awaitsIdentity = timers.some(({ condition, latest }) => condition === 'still-running' && latest === null)
   const caveats = awaitsIdentity ? ['The block postpones that backstop as soon as Leasehold has identified the machine.'] : []
-  const { headline, machine } = outlook
+  const { headline, machine, duplicates } = outlook
   return {
     headline,
     machine,
+    duplicates,
     ends,
     outlastsBackstop: outlook.backstop?.outlasting,
     unblockedBackstopAt: unblockedBackstopAt(outlook, own),

@@ -36,6 +36,19 @@ const subjectsOf = (event: EventView): Target[] => {
   return named.length > 0 ? named : event.targets.filter((target) => target === subjectOf(event))
 }
 
+/** A search by cloud id finds all events of that machine's box, including those of its duplicates. */
+const About = ({ event }: { event: EventView }): JSX.Element => {
+  const { target: sought } = route.use().query
+  const isSought = ({ id, name }: Target): boolean => id === sought || name === sought || id.endsWith(`/${sought}`)
+  const isOther = Boolean(sought) && event.targets.some(({ type }) => type === 'resource') && !event.targets.some(isSought)
+  return (
+    <>
+      <Targets targets={subjectsOf(event)} />
+      {isOther && <small class="muted">another machine of the same box</small>}
+    </>
+  )
+}
+
 const back: Back = ['#/events', 'Events']
 
 const columns: Columns<EventView> = {
@@ -46,7 +59,7 @@ const columns: Columns<EventView> = {
   ),
   Level: ({ level }) => <Badge text={level} />,
   Event: eventText,
-  About: (event) => <Targets targets={subjectsOf(event)} />,
+  About: (event) => <About event={event} />,
   By: ({ actor }) => actor,
 }
 
