@@ -2,13 +2,13 @@
 import { readSweepSettings } from '../../src/cli/settings/sweep-config.ts'
 import { addHold, getPlan, listPlans, makePlans } from '../../src/engine/admin/index.ts'
 import { root } from '../support/engine.ts'
-import { type aws, simulated } from './clouds.ts'
+import { simulated } from './clouds.ts'
 import { never } from './support.ts'
 
 const day = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
 
-export const world = async (mode, openCloud: typeof aws | typeof simulated = simulated) => {
-  const e = await openCloud()
+export const world = async (mode, openCloud?) => {
+  const e = await (openCloud ?? simulated)()
   const { context } = e.engine
   const setSweeps = (sweeps, variables = {}) => {
     const given = readSweepSettings(variables, false, { value: JSON.stringify({ grace: '1s', ...sweeps }), origin: 'test' })

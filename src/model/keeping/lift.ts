@@ -14,8 +14,9 @@ export interface CoveredMachine {
 }
 
 export const outcomeOfLift = ({ kind, isOrdered, isOtherwiseKept }: CoveredMachine): LiftOutcome => {
-  const isEnding = isOrdered || kind === 'held' || kind === 'deleting'
-  if (!isEnding && kind !== 'orphan') return 'in-use'
+  const isEnding = isOrdered || kind === 'held'
+  // Without an open removal, only a sweep deletes the machine of a box that has ended.
+  if (!isEnding && kind !== 'orphan' && kind !== 'deleting') return 'in-use'
   if (isOtherwiseKept) return 'blocked'
   return isEnding ? 'deleted' : 'orphaned'
 }
