@@ -194,15 +194,15 @@ describe('messages, alerts and deployment files', () => {
 /** The most words, as `wc -w` counts them, in each part of the manual and in one of its pages. Shorten a page before you raise these. */
 const budgets = {
   readme: { total: 750, page: 750 },
-  guides: { total: 21_000, page: 1400 },
-  reference: { total: 32_400, page: 4800 },
+  guides: { total: 19_600, page: 1400 },
+  reference: { total: 33_800, page: 4800 },
   contributors: { total: 5000, page: 1900 },
 }
 
 const partOf = (file: string): keyof typeof budgets => {
   if (file === 'README.md') return 'readme'
   if (/\/(provider-contract|testing|performance)\.md$/.test(file)) return 'contributors'
-  return /^docs\/(reference\/|glossary|guide\/(migrate|upgrade))/.test(file) ? 'reference' : 'guides'
+  return /^docs\/(reference\/|glossary|concepts\/limits|guide\/(migrate|upgrade))/.test(file) ? 'reference' : 'guides'
 }
 
 /** The pages and parts that exceed their budget, each with its size. */
