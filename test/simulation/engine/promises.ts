@@ -91,6 +91,7 @@ const checkApprovals = async ({ chance, cloud, crew, database, watch, settings, 
   // Whatever has lost its need for approval is deleted now.
   settings.mode = 'delete'
   await ask((own) => removeFreeze(own, root, '*'))
+  await actions.resolve()
   for (let left = 5; left > 0; left -= 1) await round()
 }
 
