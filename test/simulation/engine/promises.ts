@@ -91,8 +91,10 @@ const checkApprovals = async ({ chance, cloud, crew, database, watch, settings, 
   // Whatever has lost its need for approval is deleted now.
   settings.mode = 'delete'
   await ask((own) => removeFreeze(own, root, '*'))
+  cloud.calm()
+  await round()
   await actions.resolve()
-  for (let left = 5; left > 0; left -= 1) await round()
+  for (let left = 6; left > 0; left -= 1) await round()
 }
 
 const tables = ['holds', 'leases', 'instances', 'removals', 'events', 'audit']
@@ -133,7 +135,6 @@ export const checkPromises = async (stage) => {
   if (crew.context() === undefined) return
   const context = { ...crew.context(), store: database.store, providers: new Map([[providerName, cloud.provider]]) }
   await checkApprovals(stage, context)
-  cloud.calm()
   users.create(2)
   await wait(20_000, false)
   // No pipeline may act between an action and the forecast after it.
