@@ -59,7 +59,7 @@ it('falls back to the next zone, and says that a machine without a service accou
   await setUp('direct')
   gcp.failure = (type, zone) => (type === 'insert' && zone === 'us-central1-a' ? [503, 'ZONE_RESOURCE_POOL_EXHAUSTED'] : undefined)
   expect(await warmup()).toMatchObject({ status: 0, err: expect.stringContaining('is deleted, with its files, when it expires') })
-  expect((await cli('doctor --provider gcp')).out).toMatch(/warning.*Compute Engine deletes it 12h ?10m after its TTL/)
+  expect((await cli('doctor --provider gcp')).out).toMatch(/warning.*Compute Engine stops or deletes it 12h ?10m after its TTL/)
   expect([...gcp.instances.values()].map(({ zone }) => zone.split('/').at(-1))).toEqual(['us-central1-b'])
 })
 
@@ -166,4 +166,52 @@ it('forecasts the stop of a direct instance without a guard, whose watcher then 
   keepPunctual(root)
   await cli(`cleanup --watch gcp,${bootedAt()}`)
   expect([gcp.instances.size, gcp.disks.size]).toEqual([0, 0])
+})
+
+it.each([
+  ['', 'stop', /Will be stopped/],
+  [' --spot', 'delete', /Will be destroyed/],
+])("forecasts Google's fixed time for a direct%s instance, however it is extended or kept", async (flags, action, text) => {
+  await setUp('direct')
+  await warmup(flags)
+  const [at] = /\d{4}-\S+Z/.exec((await cli(`extend ${id} --by 20h`)).err)
+  const forecastsIt = async () => {
+    const { ends } = JSON.parse((await cli(`explain ${id} --json`)).out).forecast
+    expect(ends).toContainEqual(expect.objectContaining({ condition: 'still-running', action, earliest: at }))
+  }
+  expect(await cli(`extend ${id} --by 6h`)).toMatchObject({ status: 0 })
+  await forecastsIt()
+  const [instance] = gcp.instances.values()
+  instance.labels.donotdelete = 'true'
+  await forecastsIt()
+  await cli(`hold add ${id} --reason wanted`)
+  const [{ machineEndsAt }] = JSON.parse((await cli('list --json')).out)
+  expect(machineEndsAt).toBe(action === 'delete' ? at : null)
+  await cli(`hold remove ${id}`)
+  await cli(`stop ${id} --retain`)
+  await forecastsIt()
+  expect((await cli(`explain ${id}`)).out).toMatch(text)
+})
+
+it('forecasts no end for a direct instance that was created with --keep', async () => {
+  await setUp('direct')
+  await warmup(' --keep')
+  expect(JSON.parse((await cli(`explain ${id} --json`)).out).forecast.ends).toEqual([])
+})
+
+it('leaves a held instance that Google has stopped, and deletes it once the hold is removed', async () => {
+  await setUp('direct')
+  await warmup()
+  await cli(`hold add ${id} --reason wanted`)
+  for (const instance of gcp.instances.values()) instance.status = 'TERMINATED'
+  using database = new DatabaseSync(join(root, 'direct/leasehold.db'))
+  const passAfter = async (hours) => {
+    database.exec(`update clock set offset_ms = offset_ms + ${hours} * 3600000`)
+    keepPunctual(root)
+    await cli(`cleanup --watch gcp,${bootedAt()}`)
+    return [gcp.instances.size, gcp.disks.size]
+  }
+  expect(await passAfter(14)).toEqual([1, 1])
+  expect(await cli(`hold remove ${id}`)).toMatchObject({ status: 0 })
+  expect(await passAfter(2)).toEqual([0, 0])
 })

@@ -73,7 +73,7 @@ const outlookOf = async (
     nowMs: now,
     backstop: provider.backstop,
     hasFixedLifetime: provider.backstop !== 'none' && provider.rearm === undefined,
-    limitOnlyStops: fixedLimitOf(identityOf(record.attempt)?.facts)?.action === 'stops',
+    fixedLimit: fixedLimitOf(identityOf(record.attempt)?.facts),
     obeysKeepLabel: backstop === undefined && blocks.some(({ kind }) => kind === 'sign'),
     keepsFiles: keepsFiles(lease),
     canStart: (await readStopped(runtime.context, record))?.why === null,

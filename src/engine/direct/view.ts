@@ -4,6 +4,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { automaticAt, leaseEndOf, notesOf } from '../../model/direct/auto-cleanup.ts'
 import { isReady } from '../../model/direct/claim-file.ts'
 import { endlessMs, floorOf } from '../../model/direct/floor.ts'
+import { fixedLimitOf } from '../../model/direct/lifetime.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { canWake } from '../../model/direct/wake.ts'
 import { hardEnd, isExpired } from '../../model/lease/clocks.ts'
@@ -12,6 +13,7 @@ import { keepsFiles } from '../../model/lease/stopped.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { getLease } from '../leases/find.ts'
+import { identityOf } from '../../store/attempts.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { withStatus } from '../leases/status.ts'
 import { callOnBox, hasLost } from '../leases/stopped.ts'
@@ -57,11 +59,14 @@ const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
   return read.kind === 'claim' && !isReady(read.claim) ? { ...lease, state: 'provisioning' } : lease
 }
 
-const withMachineEnd = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
+const withMachineEnd = async (runtime: DirectRuntime, lease: LeaseView): Promise<LeaseView> => {
   if (lease.state !== 'active' || lease.keep || keepsFiles(lease)) return lease
   const read = runtime.claims.read(lease.id)
   const floorAt = read.kind === 'claim' && notesOf(read.claim).floorState === 'written' ? floorOf(notesOf(read.claim)) : 0
   if (floorAt <= Date.parse(lease.expiresAt)) return lease
+  const { attempt } = await loadRecord(runtime, lease.id)
+  const limit = fixedLimitOf(identityOf(attempt)?.facts)
+  if (limit?.action === 'destroys' && Date.parse(limit.at) < floorAt) return { ...lease, machineEndsAt: limit.at }
   return { ...lease, machineEndsAt: floorAt === endlessMs ? null : iso(floorAt) }
 }
 
@@ -69,7 +74,7 @@ const withMachineEnd = (runtime: DirectRuntime, lease: LeaseView): LeaseView => 
 const asItIsNow = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
   const lease = asClaimed(runtime, recorded)
   const { state, removalID, heldBy, needsPerson } = lease.cleanup
-  if (state === 'none') return withExpiry(runtime, withMachineEnd(runtime, lease))
+  if (state === 'none') return withExpiry(runtime, await withMachineEnd(runtime, lease))
   if (state !== 'held' || removalID === null || needsPerson) return lease
   const [work] = await loadRemovals(runtime.context.store, [removalID])
   if (work === undefined) return lease

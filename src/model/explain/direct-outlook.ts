@@ -3,7 +3,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { notesOf } from '../direct/auto-cleanup.ts'
 import { storedWait } from '../direct/wait.ts'
 import { changesSomething, decideCleanup, type CleanupFacts, waitText } from '../direct/cleanup.ts'
-import { directDeadlineMs, directLifetimeSeconds } from '../direct/lifetime.ts'
+import { directDeadlineMs, directLifetimeSeconds, type FixedLimit } from '../direct/lifetime.ts'
 import { decideEndAtTtl } from '../direct/touch.ts'
 import { firesWithinMs } from '../keeping/backstop.ts'
 import { type Stay, stayFor, staysUntil } from '../lease/stay.ts'
@@ -16,8 +16,8 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   backstop: 'none' | 'stops' | 'destroys'
   /** The cloud itself limits the machine's lifetime, and nothing can move that limit. */
   hasFixedLifetime: boolean
-  /** That limit leaves its disk. */
-  limitOnlyStops?: boolean
+  /** That limit, as the create recorded it. */
+  fixedLimit?: FixedLimit | null
   /** The machine has a keep label that its guard obeys. */
   obeysKeepLabel: boolean
   /** `leasehold cp` reads the box after it has stopped. */
@@ -46,18 +46,24 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   graceMs: number | null
 }
 
+/** An extension or a retention changes the labels but not the limit, so the recorded time comes first. Infinity without a limit. */
+const limitOf = ({ hasFixedLifetime, fixedLimit, nowMs }: DirectFacts, labels: Record<string, string>): number => {
+  if (fixedLimit && Date.parse(fixedLimit.at) > nowMs) return Date.parse(fixedLimit.at)
+  const lifetime = directLifetimeSeconds(labels)
+  return lifetime === null || !hasFixedLifetime ? Infinity : (Number(labels['created_at']) + lifetime) * 1000
+}
+
 const guardCauses = (facts: DirectFacts): Cause[] => {
-  const { sight, backstop, hasFixedLifetime, limitOnlyStops = false, obeysKeepLabel, ttlEndsAt, removal } = facts
-  if (sight.kind !== 'present' || sight.labels === null || sight.guard?.kind === 'ended' || obeysKeepLabel) return []
+  const { sight, backstop, fixedLimit, obeysKeepLabel, ttlEndsAt, removal } = facts
+  if (sight.kind !== 'present' || sight.labels === null || sight.guard?.kind === 'ended') return []
   const { labels, guard } = sight
-  const [deadline, lifetime, onlyStops] = [directDeadlineMs(labels), directLifetimeSeconds(labels), backstop === 'stops']
-  const limit = lifetime === null || !hasFixedLifetime ? Infinity : (Number(labels['created_at']) + lifetime) * 1000
-  if (deadline !== null && deadline < limit && guard?.kind === 'armed') {
+  const [deadline, limit, onlyStops] = [directDeadlineMs(labels), limitOf(facts, labels), backstop === 'stops']
+  if (deadline !== null && deadline < limit && guard?.kind === 'armed' && !obeysKeepLabel) {
     // Labels have whole seconds.
     const renewableUntil = removal === 'none' && deadline + 1000 <= ttlEndsAt ? ttlEndsAt : undefined
     return [{ condition: 'box-expired', dueAt: deadline, latest: deadline + firesWithinMs, onlyStops, renewableUntil }]
   }
-  return limit === Infinity ? [] : [{ condition: 'still-running', dueAt: limit, onlyStops: onlyStops || limitOnlyStops }]
+  return limit === Infinity ? [] : [{ condition: 'still-running', dueAt: limit, onlyStops: onlyStops || fixedLimit?.action === 'stops' }]
 }
 
 /** An attached client sends a heartbeat at the TTL, which ends the box long before the guard's grace period does. */

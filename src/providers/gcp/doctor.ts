@@ -43,7 +43,7 @@ const checkImage = async (gcp: Gcp, context: CallContext): Promise<DoctorCheck> 
 const unguarded = problem(
   'warning',
   'guard',
-  `no guardServiceAccount is set, so an expired machine runs until a cleanup, or until Compute Engine deletes it ${briefDuration(lifetimeMarginSeconds * 1000)} after its TTL`,
+  `no guardServiceAccount is set, so an expired machine runs until a cleanup, or until Compute Engine stops or deletes it ${briefDuration(lifetimeMarginSeconds * 1000)} after its TTL`,
   "create a service account for the guard, and set the backend's guardServiceAccount",
 )
 
