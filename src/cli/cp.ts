@@ -1,6 +1,6 @@
 /** `leasehold cp SOURCE... DESTINATION`: copies between this machine and a lease's box. */
 import { existsSync } from 'node:fs'
-import { isAbsolute, resolve } from 'node:path'
+import { isAbsolute, posix, resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import type { BoxContext } from '../box/context.ts'
 import { beginSave } from '../box/saves.ts'
@@ -64,12 +64,17 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
   const copyEach = async (context: BoxContext, box: CopiedBox, copyOne: (path: string) => Promise<Copied>): Promise<void> => {
     let files = 0
     const noteSaved = from ? await beginSave(context, box) : undefined
-    for (const { path } of sources) {
+    for (const [at, { path }] of sources.entries()) {
       const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch((error: unknown) => {
         throw new CliError(`failed to copy ${path || '.'}: ${messageOf(error)}`)
       })
-      noteSaved?.(copied.stamps ?? [])
-      if (from && copied.isWhole !== false) await noteFetched(context, box, [path])
+      // A copy that the next sources may overwrite does not count as saved.
+      const namesake = sources.slice(at + 1).find((later) => later.path !== path && posix.basename(later.path) === posix.basename(path))
+      if (from && namesake) cli.warn(`${namesake.path} may overwrite the copy of ${path}. To keep both, copy each to its own folder`)
+      if (from && !namesake) {
+        noteSaved?.(copied.stamps ?? [])
+        if (copied.isWhole !== false) await noteFetched(context, box, [path])
+      }
       files += copied.files
       if (!flags['quiet'] && !flags.json) cli.say(copied.summary)
       for (const warning of copied.warnings) cli.warn(warning)

@@ -86,6 +86,25 @@ const playsDays = (open, inNewBox = 'test ! -e data.signal') => {
     expect(await stop()).toEqual(['changed/d.signal/rewritten:2'])
   })
 
+  it('"stop ." copies a file whose copy was overwritten by another source of the same cp', slow, async () => {
+    const { ok, job, stop } = await begin(open)
+    await job('mkdir x y; echo x > x/model.signal; echo y > y/model.signal')
+    expect((await ok('cp .:x/model.signal .:y/model.signal ../saved/')).err).toContain('may overwrite the copy of x/model.signal')
+    expect(await stop()).toEqual(['changed/x/model.signal:x'])
+  })
+
+  it('the advice after a failed download keeps files of the same name apart', slow, async () => {
+    const { cli, ok, root } = await begin(open)
+    sh(root, 'mkdir -p saved/x/model/blocker')
+    const script = 'mkdir x y; echo x > x/model; echo y > y/model'
+    const { status, err } = await cli(`run --download x/model --download y/mod* --download-to ../saved -- ${script}`)
+    expect(status).toBe(125)
+    sh(root, 'rm -r saved')
+    for (const line of advised(err).at(-1).split(' && leasehold ')) await ok(line.replaceAll("'", ''))
+    expect(sh(root, 'grep -r . saved | sort')).toBe('saved/x/model:x\nsaved/y/model:y\n')
+    await ok('stop .')
+  })
+
   it('"stop ." sends no ignored file above the limit, and its advice loses none', slow, async () => {
     const { cli, ok, job, id, root, stop } = await begin(open, 'syncLimit: 10kB\\n')
     await job('mkdir big.signal; seq 10000 > big.signal/model; echo 1 > small.signal; echo 2 > plain')

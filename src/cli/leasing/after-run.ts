@@ -230,12 +230,23 @@ const keptText = (handle: LeaseHandle, name: string): string =>
 const endlessText = ({ lease }: LeaseHandle): string =>
   `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until ${stopAdvice(lease)}`
 
-/** The command that copies paths, relative to where the run started, out of its box. */
+/** The folder of a path, up to its first wildcard. `cp` drops that part of a source. */
+const droppedFolder = (path: string): string => posix.dirname(posix.normalize(path).replace(/[*?[].*/s, '*'))
+
+/**
+ * The command that copies paths, relative to where the run started, out of its box.
+ * Paths in several folders keep those folders, so that files of the same name do not overwrite each other.
+ */
 const copyCommand = ({ cli, handle, options }: Run, { lease, subfolder }: RunResult, paths: readonly string[]): string => {
   const start = lease.provider === 'process' ? relative(cli.io.folder, handle.holder.folder) : subfolder
-  const sources = paths.map((path) => `${lease.slug}:${posix.join(start, path)}`)
-  const words = [...sources, `${options.downloadTo ?? `leasehold-${lease.slug}`}/`].map(shellWord)
-  return `leasehold cp ${words.join(' ')}`
+  const destination = options.downloadTo ?? `leasehold-${lease.slug}`
+  const byFolder = Map.groupBy(paths, droppedFolder)
+  const commands = Array.from(byFolder, ([folder, own]) => {
+    const sources = own.map((path) => `${lease.slug}:${posix.join(start, path)}`)
+    const target = byFolder.size === 1 ? destination : posix.join(destination, folder)
+    return `leasehold cp ${[...sources, `${target}/`].map(shellWord).join(' ')}`
+  })
+  return commands.join(' && ')
 }
 
 const notReleasedText = (context: Run, result: RunResult): string => {
