@@ -1,10 +1,13 @@
 /** The backstop of a kept machine. */
 import { describe, expect, it } from 'vitest'
 import { adoptInstallation, listHolds, removeHold } from '../../src/engine/admin/index.ts'
+import { lookAtMachine } from '../../src/engine/backstop/look.ts'
+import { loadWatched } from '../../src/engine/groups/watched.ts'
+import { attemptsOf } from '../../src/store/attempts.ts'
 import { withAws } from '../support/aws/suite.ts'
 import { root } from '../support/engine.ts'
 import { aws, azure, gcp, simulated } from './clouds.ts'
-import { codes, forgetCreate, holdLease, reportOnly, retain, short } from './support.ts'
+import { codes, forgetCreate, holdLease, never, reportOnly, retain, short } from './support.ts'
 
 describe('the backstop', () => {
   const signs = {
@@ -76,6 +79,21 @@ describe('the backstop', () => {
     expect(await codes(e)).toEqual(['backstop-due'])
     e.engine.context.providers.set('simulated', provider)
     await e.pass(1)
+    expect(await codes(e)).toEqual([])
+  })
+
+  it('is no longer reported once a look that began before the report has postponed it', async () => {
+    const e = await simulated()
+    const box = await e.box(short)
+    const { context } = e.engine
+    const attempts = await e.store.read((session) => attemptsOf(session, [box.lease.instanceID]))
+    const [earlier] = await loadWatched(context, attempts, await e.store.now())
+    const provider = context.providers.get('simulated')
+    context.providers.set('simulated', { ...provider, rearm: async () => {} })
+    await holdLease(e, box.lease)
+    expect(await codes(e)).toEqual(['backstop-due'])
+    context.providers.set('simulated', provider)
+    await lookAtMachine(context, earlier, never)
     expect(await codes(e)).toEqual([])
   })
 

@@ -71,6 +71,18 @@ describe("a lease's duplicate", () => {
     expect((await e.cli(`explain ${duplicate}`)).out).toContain('[protected.hold]')
   })
 
+  it("does not end the warning about the backstop of the lease's own machine", async () => {
+    const e = await open('report')
+    const { lease, machine } = await e.leak()
+    await e.sweep(3)
+    wrapProvider(e, (real) => ({ rearm: async (one, ...rest) => (one.nativeId === machine ? undefined : real.rearm(one, ...rest)) }))
+    await addHold(e.context, root, { targetType: 'lease', targetID: lease.id, reason: 'wanted' })
+    const warnings = async () => (await e.findings()).filter(({ code }) => code === 'backstop-due').map(({ id }) => id)
+    const before = await warnings()
+    await e.pass(70, 10)
+    expect([before.length, await warnings()]).toEqual([1, before])
+  })
+
   it("is deleted without touching the lease's own machine, if only that is held", async () => {
     const e = await open('delete')
     const { lease, machine } = await e.leak()

@@ -24,10 +24,11 @@ import { hasStopped, isUnderReview } from '../../model/removal/backstop.ts'
 import { isSameMember, identityKey } from '../../model/removal/identity.ts'
 import { signOn } from '../../model/removal/kept.ts'
 import type { FoundResource } from '../../providers/contract.ts'
-import { isNewerThanBackup, recordMembers, updateAttempt, notFoundCountsFrom } from '../../store/attempts.ts'
+import { attemptsOf, isNewerThanBackup, recordMembers, updateAttempt, notFoundCountsFrom } from '../../store/attempts.ts'
 import { calledMembers } from '../../store/audit.ts'
 import { requestSweepOf } from '../../store/cleanups.ts'
-import type { Tx } from '../../store/store.ts'
+import { openAbout } from '../../store/findings.ts'
+import type { Session, Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { readMachine } from '../leases/check-machine.ts'
 import { rearm } from '../backends/rearm.ts'
@@ -161,10 +162,21 @@ const recordUnmoved = async (tx: Tx, look: Look, unmoved: Unmoved): Promise<void
   })
 }
 
+/**
+ * `rearm` records a move without ending the warning, which a concurrent look may have opened. If the box has another machine, the warning
+ * may be about that one.
+ */
+const hasStaleWarning = async (session: Session, { id, instance_id: instanceId }: Look['attempt']): Promise<boolean> => {
+  if (!(await openAbout(session, 'backstop-due', 'instance', instanceId))) return false
+  const attempts = await attemptsOf(session, [instanceId])
+  return attempts.every((one) => (one.id === id ? one.backstop !== 'fixed' : one.native_id === null))
+}
+
 const clearUnmoved = async ({ context, attempt }: Look, backstop: 'moved' | null): Promise<void> => {
-  if (attempt.backstop !== 'fixed') return
+  const wasUnmoved = attempt.backstop === 'fixed'
+  if (!wasUnmoved && !(await context.store.read((session) => hasStaleWarning(session, attempt)))) return
   await context.store.write(async (tx) => {
-    await updateAttempt(tx, attempt.id, { backstop })
+    if (wasUnmoved) await updateAttempt(tx, attempt.id, { backstop })
     await resolveAbout(tx, 'instance', [attempt.instance_id], 'backstop-due')
   })
 }
