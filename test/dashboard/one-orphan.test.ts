@@ -194,4 +194,15 @@ browserSuite('deciding about one orphan', () => {
     const answer = await fetch(`http://127.0.0.1:${stage.port}/v1/session`, { headers: { authorization: `Bearer ${first}` } })
     expect(answer.status).toBe(401)
   })
+
+  it("says before a discard that the orphan's plan still needs approval", slow, async () => {
+    for (const { scope } of await list('freezes')) await stage.run('freeze', '--lift', ...(scope === '*' ? [] : ['--scope', scope]))
+    const { target } = await orphanOf('epsilon')
+    cloud.addTags(target.id.split('/').at(-1), { DoNotDelete: 'true' })
+    await until(async () => sweep().then(async () => (await orphanOf('epsilon')).code === 'protected'), 'the label is seen')
+    const { dialog, shows, press } = await signIn(`resources/${encodeURIComponent(target.id)}`, approver)
+    await press('Discard')
+    await shows('only if you also approve its plan', 'discard', dialog)
+    expect(await dialog.innerText()).not.toContain('permanently deletes')
+  })
 })

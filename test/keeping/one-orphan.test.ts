@@ -43,7 +43,11 @@ describe('approving some entries', () => {
     const { run } = await cliOn(e)
     const { out } = await run(`plans approve ${plan.id} --only ${boxes[0].target} ${boxes[2].machine} --reason unused --json`)
     const chosen = JSON.parse(out)
-    expect(chosen).toMatchObject({ state: 'approved', madeBy: plan.madeBy, pending: [boxes[0].target, boxes[2].target].toSorted() })
+    expect(chosen).toMatchObject({
+      state: 'approved',
+      madeBy: plan.madeBy,
+      pending: [boxes[0].target, boxes[2].target].toSorted((a, b) => a.localeCompare(b)),
+    })
     const rest = await waitingPlan(e)
     expect([targetsOf(rest), await e.texts(rest)]).toEqual([[boxes[1].target], ['needs approval']])
     expect(await getPlan(e.context, root, plan.id)).toMatchObject({ state: 'dropped', successorID: rest.id })
@@ -87,6 +91,21 @@ describe('approving some entries', () => {
     expect(out).toMatch(/^Approved 3 removals .* 3 entries that are held, changed or gone/)
     await e.sweep(2)
     expect(existing(e, boxes)).toEqual([true, true, true, false, false, false])
+  })
+
+  it('does not count a held entry among those that a freeze delays', async () => {
+    const { e, boxes, plan } = await planned(2)
+    const hold = await e.hold(boxes[0])
+    await addFreeze(e.context, root, { reason: 'audit' })
+    const { warning } = await approvePlan(e.context, root, plan.id, 'seen')
+    expect(warning).toMatch(
+      new RegExp(`^1 of 2 removals cannot start yet: blocked by freeze; 1 of 2 removals will be dropped .*${hold.id}$`),
+    )
+    await e.sweep()
+    await removeHold(e.context, root, hold.id)
+    await removeFreeze(e.context, root, '*')
+    await e.sweep(2)
+    expect(existing(e, boxes)).toEqual([true, false])
   })
 
   it('says under a freeze that the lift deletes an approved entry', async () => {
@@ -159,7 +178,9 @@ describe('an approver', () => {
     e.setSweeps({ mode: 'delete' })
     await e.sweep()
     await e.pass(1)
-    expect((await discardNow(e, box.target, approver)).warning).toEqual(warning)
+    const discarded = await discardNow(e, box.target, approver)
+    expect(discarded.warning).toEqual(warning)
+    expect(discarded.signs.map(({ code }) => code)).toEqual(['keep-label'])
     await e.sweep(3)
     expect(existing(e, [box])).toEqual([stays])
   })

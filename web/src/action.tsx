@@ -117,12 +117,17 @@ export const Discard = ({ id }: { id: string }): JSX.Element | null => {
   const keeping = data?.keeping
   if (!keeping || discardRefusal(keeping) !== null) return null
   const { deletes, signs, fingerprint, isOrphan, warning } = keeping
+  const overrides = `overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')})`
+  const effect =
+    warning === undefined
+      ? `This permanently deletes ${deletes.join(', ')}, and ${overrides}.`
+      : `This allows the permanent deletion of ${deletes.join(', ')}, and ${overrides}. But ${warning}.`
   return (
     <Action
       label={`Discard, delete ${count(deletes.length, 'resource')}`}
       role="approver"
       deletes
-      effect={`This permanently deletes ${deletes.join(', ')}, and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')}).`}
+      effect={effect}
       send={async (reason) => {
         await call('POST', at`/keeping/${id}/discard`, { fingerprint, reason })
         if (warning !== undefined) return `The deletion of ${id} is approved for a day, but ${warning}`

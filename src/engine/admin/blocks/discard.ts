@@ -152,6 +152,8 @@ const readSigns = async (
   const withOwner = (sign: Sign): Sign => (sign.code === 'newer-than-backup' ? { ...sign, detail: `${sign.detail} (${owner})` } : sign)
   const isOrphan = standing === 'orphan' && (group.removal === undefined || group.removal.row.state === 'gave-up')
   const warning = isOrphan ? await orphanWarning(context, group, name, manualRemedy(group, keeping)) : null
+  // A keep label on an orphan is both a sign and a doubt, with the same text.
+  const distinct = covered.filter((sign) => sign === covered.find((one) => signText(one) === signText(sign)))
   const view = {
     instanceID: attempt.instance_id,
     name,
@@ -159,7 +161,7 @@ const readSigns = async (
     signs: [
       ...firm.map((sign) => signView(sign, false)),
       ...conflicts.map((one) => problemView(one, manualRemedy(group, keeping), false)),
-      ...covered.map((sign) => signView(withOwner(sign), true)),
+      ...distinct.map((sign) => signView(withOwner(sign), true)),
       ...waived.map((one) => problemView(one, waive, true)),
     ],
     remaining: [

@@ -4,7 +4,7 @@ import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { sha256 } from '../../../lib/sha256.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { allowedPerPlan, mostApprovable, planId, shortPlanId, type PlanEntry } from '../../../model/sweep/limits.ts'
-import { blockedBy, blockingHold } from '../../../model/removal/blocks.ts'
+import { blockedBy } from '../../../model/removal/blocks.ts'
 import type { PlanView } from '../../../model/wire/index.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { listPlans as list, lockPlan, planById, plansByPrefix, type PlanRow } from '../../../store/plans.ts'
@@ -211,8 +211,10 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
   const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
   const by = entriesOf(row).flatMap(({ target }) => {
     const about = { resourceKeys: [target], instanceId: '', leaseId: null, project: row.project, scope: row.scope }
-    const stop = blockedBy(about, holds, frozenScopes)
-    return stop === null ? [] : [{ target, stop, isHold: blockingHold(about, holds, frozenScopes) !== undefined }]
+    // A held entry is dropped under a freeze too, so the hold comes first.
+    const hold = blockedBy(about, holds, [])
+    const stop = hold ?? blockedBy(about, [], frozenScopes)
+    return stop === null ? [] : [{ target, stop, isHold: hold !== null }]
   })
   if (by.length === 0) return null
   const describe = (some: typeof by, what: string): string[] => {
