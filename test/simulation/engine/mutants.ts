@@ -272,7 +272,7 @@ export const mutants: readonly Named[] = [
     seed: 16,
     mutant: { provider: (provider) => (provider.rearm ? { ...provider, rearm: async () => {} } : provider) },
   },
-  { breaks: 'approval', who: 'forgets which orphans wait for approval', seed: 5, mutant: leavesOut(/^insert into "approval_waits"/) },
+  { breaks: 'approval', who: 'forgets which orphans wait for approval', seed: 2, mutant: leavesOut(/^insert into "approval_waits"/) },
   {
     breaks: 'preview',
     who: 'previews a lift with the hold still in place',
