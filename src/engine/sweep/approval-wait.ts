@@ -52,7 +52,7 @@ export const saveWait = async (tx: Tx, place: PlanPlace, wait: ApprovalWait): Pr
     .execute()
 }
 
-/** @param ended the refs that a sweep has proved gone or in use again; all others keep waiting, with or without a finding */
+/** @param ended the refs whose resources are verified as deleted, or in use again; all others keep waiting, with or without a finding */
 export const orphanWait = async (
   session: Session,
   work: { backend: { project: string; name: string }; limits: LimitPolicy },

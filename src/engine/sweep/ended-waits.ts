@@ -1,4 +1,4 @@
-/** Finds the refs that no longer need approval, because every member that a finding has named is proved gone or in use again. */
+/** Finds the refs that no longer need approval, because each resource in their findings is verified as deleted, or in use again. */
 import { eachBounded } from '../../lib/bounded.ts'
 import { membersOf } from '../../model/findings/evidence.ts'
 import { identitiesOf } from '../../model/removal/record.ts'
