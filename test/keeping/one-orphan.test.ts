@@ -211,6 +211,19 @@ describe('the need for approval', () => {
     expect(existing(e, [...boxes, other])).toEqual([true, false])
   })
 
+  it('outlasts the retention of a resolved finding, while listings hide the orphan', async () => {
+    const { e, boxes } = await planned(1)
+    e.setSweeps({ mode: 'delete' })
+    await resolveAll(e)
+    await e.store.write((tx) => tx.db.deleteFrom('findings').where('state', '=', 'resolved').execute())
+    spoiling('lag', { lengthMs: 1e9 })(e)
+    await e.sweep()
+    e.cloud.clearFaults()
+    const other = await e.orphan()
+    await e.sweep(4)
+    expect(existing(e, [...boxes, other])).toEqual([true, false])
+  })
+
   it('outlasts an approval that was skipped or cancelled', async () => {
     const { e, boxes, plan } = await planned(2)
     e.setSweeps({ mode: 'delete' })

@@ -46,7 +46,8 @@ export const findEndedWaits = async (context: EngineContext, work: SweepWork, sw
     const closed = findings.filter((row) => !staysOpen.has(row.ref))
     const byRef = Map.groupBy(closed, (row): string | null => row.ref)
     return {
-      candidates: unlisted.filter((ref) => !staysOpen.has(ref)).map((ref) => ({ ref, findings: byRef.get(ref) ?? [] })),
+      // Without a stored finding, a ref's resources are unknown, so it keeps waiting.
+      candidates: unlisted.filter((ref) => byRef.has(ref)).map((ref) => ({ ref, findings: byRef.get(ref) ?? [] })),
       unproved: await unprovedMembers(session, work, swept, closed),
     }
   })
