@@ -66,7 +66,7 @@ const open = async (namespace = host) => {
     killWithSleeps(listPids().filter((one) => commandLine(one).includes(box.data)))
     await until(() => processes().length === 0, 'the watcher is dead')
   }
-  return { cloud, cli, watcher, stallDeletions, claimed, isClean, killWatcher }
+  return { cloud, cli, data: box.data, watcher, stallDeletions, claimed, isClean, killWatcher }
 }
 
 it('returns once the delete is accepted, and `receipt` waits for the watcher to verify it', slow, async () => {
@@ -168,6 +168,18 @@ it('gives the next lease the same slug, type and location, although the last mac
   expect(placements).toEqual(Array.from({ length: 3 }, () => placements[0]))
   expect((await cli('stop box')).status).toBe(0)
   expect(cloud.fake.left()).toEqual([0, 0, 0])
+})
+
+it('names the cause if the deletion that fills the quota cannot be finished, and does not repeat the create', slow, async () => {
+  const { cloud, cli, data, stallDeletions, claimed } = await open()
+  cloud.fake.limits.servers = 1
+  stallDeletions()
+  await cli('run -- true')
+  const [leaseID] = claimed()
+  fs.writeFileSync(`${data}/claims/${leaseID}.json`, '{')
+  const { status, err } = await cli('warmup')
+  expect([status, err]).toEqual([1, expect.stringContaining(`an earlier deletion cannot be finished: ${leaseID} was not changed`)])
+  expect(cloud.calls.filter(isCreate)).toHaveLength(2)
 })
 
 it('does not wait at a quota that a machine in use fills', slow, async () => {

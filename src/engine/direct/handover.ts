@@ -1,5 +1,6 @@
 /** A deletion that the provider has accepted, and that its command has left to the watcher. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { errorText } from '../../lib/redact.ts'
 import { canHandOver } from '../../model/direct/handover.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'
 import { earlierDeletions } from '../../store/removals.ts'
@@ -52,7 +53,10 @@ export const awaitWatcher = async (runtime: DirectRuntime, leaseID: string): Pro
   return 'waited'
 }
 
-/** Before a create is repeated in the same placement, finishes the deletions that may still count against the account's quota. */
+/**
+ * Before a create is repeated in the same placement, finishes the deletions that may still count against the account's quota.
+ * @throws if it can follow none of them
+ */
 export const makeRoom = async (runtime: DirectRuntime, record: LeaseRecord, signal: AbortSignal): Promise<void> => {
   const { lease, attempt, attempts } = record
   const isRepeat = attempts.at(-2)?.rejection === null && attempt.called_at === null && lease.state === 'provisioning'
@@ -62,6 +66,8 @@ export const makeRoom = async (runtime: DirectRuntime, record: LeaseRecord, sign
   const leaseIDs = await store.read((session) => earlierDeletions(session, query))
   if (leaseIDs.length === 0) return
   await deleteLeftovers(runtime, record)
-  // Each of those leases reports its own failure.
-  await Promise.allSettled(leaseIDs.map((id) => followDeletion(runtime, id, signal)))
+  const results = await Promise.allSettled(leaseIDs.map((id) => followDeletion(runtime, id, signal)))
+  const causes = results.flatMap((result) => (result.status === 'rejected' ? [errorText(result.reason)] : []))
+  if (causes.length === leaseIDs.length)
+    throw new Error(`the account's quota is full, and an earlier deletion cannot be finished: ${causes.join('; ')}`)
 }

@@ -179,7 +179,7 @@ export const applyRejected = async (
   if (members.length > 0) await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt, cause: 'leftover', members }])
   if (outcome.awaitsRoom && fresh.wanted.kind === 'wanted') {
     await showReason(tx, fresh, `waiting for an earlier machine to be deleted: ${error}`)
-    return insertNextAttempt(tx, { ...fresh, attempt })
+    return insertNextAttempt(tx, { ...fresh, attempt }, repeatDelayMs(0))
   }
   const rejected = [...rejectedPlacements(fresh), placementOf(attempt)]
   const updated = withRejection(fresh, attempt, { rejection, error })
