@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { canHandOver } from '../../src/model/direct/handover.ts'
+import { canHandOver, hasReachedMachine } from '../../src/model/direct/handover.ts'
 import { topology as aws } from '../../src/providers/aws/resources.ts'
 import { topology as azure } from '../../src/providers/azure/resources.ts'
 import { topology as gcp } from '../../src/providers/gcp/resources.ts'
@@ -47,4 +47,13 @@ it.each([
   ['the baseline cannot be read', factsOf('gcp', 'instance +disk', { baseline: '{' })],
 ])('a run waits for the verification if %s', (_, facts) => {
   expect(canHandOver(facts)).toBe(false)
+})
+
+it.each([
+  ['its delete is accepted', 'instance key-pair', {}, true],
+  ['it is gone, and the next member is not', 'instance key-pair', { accepted_at: null, progress: '["instance"]' }, true],
+  ['no delete is accepted', 'instance key-pair', { accepted_at: null }, false],
+  ['only the delete of another member is accepted', 'key-pair', {}, false],
+])('whether a removal has reached the machine if %s', (_, group, row, expected) => {
+  expect(hasReachedMachine(factsOf('aws', group, row).removals[0], 'instance')).toBe(expected)
 })

@@ -5,7 +5,7 @@ import { notesOf, withNotes } from '../../model/direct/auto-cleanup.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { decideFloor, type FloorNotes, floorOf, type FloorProblem } from '../../model/direct/floor.ts'
-import { hasBegun } from '../../model/direct/handover.ts'
+import { hasReachedMachine } from '../../model/direct/handover.ts'
 import { decideDirect } from '../../model/direct/table.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
@@ -47,8 +47,8 @@ const writeFloor = async (runtime: DirectRuntime, record: LeaseRecord): Promise<
   const leaseID = record.lease.id
   const observed = await readBox(runtime, record)
   // After an accepted delete, a not-found does not mean that a new machine is not visible yet.
-  const isDeleted =
-    observed.kind === 'absence_unproved' && record.removals.some((row) => row.attempt_id === record.attempt.id && hasBegun(row))
+  const removals = record.removals.filter((row) => row.attempt_id === record.attempt.id)
+  const isDeleted = observed.kind === 'absence_unproved' && removals.some((row) => hasReachedMachine(row, record.attempt.native_id))
   if (observed.kind === 'absent' || isDeleted) return { kind: 'ended', leaseID, why: 'its machine no longer exists' }
   if (observed.kind !== 'present' || observed.labels === null)
     throw new Error('why' in observed ? observed.why : 'its labels cannot be read')

@@ -8,6 +8,10 @@ export const hasBegun = (row: RemovalRecord): boolean => row.accepted_at !== nul
 export const isUnderWay = (row: RemovalRecord): boolean =>
   hasBegun(row) && row.error === null && row.held_by === null && row.due_at !== null
 
+/** Members are deleted in order, so a removal that has begun has reached the machine if that comes first. */
+export const hasReachedMachine = (row: RemovalRecord, machineID: string | null): boolean =>
+  hasBegun(row) && boundMembers(row)[0]?.nativeId === machineID
+
 export interface HandoverFacts {
   /** The lease's unfinished removals. */
   removals: readonly RemovalRecord[]
@@ -26,6 +30,6 @@ export const canHandOver = ({ removals, machineID, freeKinds, isOnDedicatedHost,
   if (!hasLastingWatcher || freeKinds === undefined || isOnDedicatedHost) return false
   if (removal === undefined || another !== undefined || !isUnderWay(removal)) return false
   const [machine, ...others] = boundMembers(removal)
-  if (machine === undefined || machine.nativeId !== machineID) return false
+  if (machine === undefined || !hasReachedMachine(removal, machineID)) return false
   return others.every(({ kind, nativeId }) => freeKinds.includes(kind) || machine.takesAlong?.includes(nativeId) === true)
 }
