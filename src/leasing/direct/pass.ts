@@ -47,10 +47,13 @@ export const runPass = async (runtime: DirectRuntime, watcher: Watcher, backend:
   const unwritten = (await moveFloors(runtime, 'skip', undefined, backend)).find(({ kind }) => kind === 'unwritten')
   const watched = async (): Promise<PendingMachine[]> =>
     (await pendingMachines(runtime)).filter((one) => one.isWatched && one.backend === backend && one.state !== 'blocked')
+  const machines = await watched()
   // A rest gives people time to keep a machine, which is too late for these.
-  const deleting = (await watched()).filter(({ state }) => state === 'deleting').map(({ leaseID }) => leaseID)
+  const deleting = machines.filter(({ state }) => state === 'deleting').map(({ leaseID }) => leaseID)
   const verified = await Promise.all(deleting.map((leaseID) => verifyDeletion(runtime, leaseID)))
-  const own = (await watched()).filter(({ leaseID, state }) => state !== 'deleting' && !deleting.includes(leaseID))
+  // Verifying can take minutes.
+  const current = deleting.length === 0 ? machines : await watched()
+  const own = current.filter(({ leaseID, state }) => state !== 'deleting' && !deleting.includes(leaseID))
   const time = await timeOf(runtime)
   const now = time.wall
   const pauseFor = (ms: number): Pause => ({ passAt: now, until: Date.now() + ms })
