@@ -88,6 +88,27 @@ serviceOr(
     await expect.poll(encryption).toBe(false)
   })
 
+  it("on a server without TLS, reports each failed connection's own cause, and then connects at once", async () => {
+    await serve('off')
+    const store = await open()
+    await store.now()
+    const burst = () => Promise.all(Array.from({ length: 30 }, () => isEncrypted(store).catch((error) => error.code ?? error.message)))
+    await asAdminOf(server.url, 'alter database tls allow_connections false')
+    const allow = () => asAdminOf(server.url, 'alter database tls allow_connections true')
+    onTestFinished(allow)
+    await server.restart('fast')
+    expect(new Set(await burst())).toEqual(new Set(['55000']))
+    await allow()
+    expect(new Set(await burst())).toEqual(new Set([false]))
+  })
+
+  it('names the missing rule if the server accepts neither kind of connection', async () => {
+    await serve('off')
+    const store = await open()
+    await serve('off', '#')
+    await expect(store.now()).rejects.toThrow('pg_hba.conf')
+  })
+
   it('verifies the certificate under an explicit mode, and names sslrootcert', async () => {
     await serve('on')
     await expect(open('?sslmode=require')).rejects.toThrow('sslrootcert')

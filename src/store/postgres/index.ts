@@ -110,7 +110,6 @@ class PostgresStore implements Store {
     return running
   }
 
-  /** Only for statements that may be repeated. */
   #query(text: string, values?: unknown[]): Promise<pg.QueryResult> {
     return this.#track(() => this.#transport.withFallback(() => this.#pool.query(text, values)))
   }

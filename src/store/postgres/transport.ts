@@ -7,7 +7,7 @@ import pg from 'pg'
 export interface Transport {
   /** A client for the database's URL. */
   Client: new (config?: pg.ClientConfig) => pg.Client
-  /** Runs `connect` once more if its failure changed the choice between TLS and a plain connection. */
+  /** Repeats `connect` the other way if the server refuses TLS, or a plain connection. A refusal of TLS is never its error. */
   withFallback<T>(connect: () => Promise<T>): Promise<T>
 }
 
@@ -48,8 +48,12 @@ const rejectedByRule = '28000'
 const refusesTls = (answer: string | undefined, { code = '' }: NodeJS.ErrnoException): boolean =>
   answer === 'N' || code === rejectedByRule || code.startsWith('ERR_SSL_')
 
+type Choice = 'tls' | 'plain'
+
 const preferringTransport = (connectionString: string): Transport => {
-  let choice: 'tls' | 'plain' = 'tls'
+  let choice: Choice = 'tls'
+  // Other connections change `choice` too, so only its error shows what a connection tried.
+  const refusals = new WeakMap<Error, Choice>()
   class Client extends pg.Client {
     readonly #choice = choice
     #answer: string | undefined
@@ -65,8 +69,10 @@ const preferringTransport = (connectionString: string): Transport => {
     override connect(): Promise<pg.Client>
     override connect(done: (error: Error) => void): void
     override connect(done?: (error: Error) => void): Promise<pg.Client> | void {
-      const connecting = super.connect().catch((error: Error) => {
-        choice = this.#choice === 'tls' && refusesTls(this.#answer, error) ? 'plain' : 'tls'
+      const connecting = super.connect().catch((error: NodeJS.ErrnoException) => {
+        const isRefused = this.#choice === 'tls' ? refusesTls(this.#answer, error) : error.code === rejectedByRule
+        if (isRefused) refusals.set(error, this.#choice)
+        choice = isRefused && this.#choice === 'tls' ? 'plain' : 'tls'
         throw error
       })
       if (!done) return connecting
@@ -76,12 +82,15 @@ const preferringTransport = (connectionString: string): Transport => {
   return {
     Client,
     async withFallback(connect) {
-      const before = choice
-      try {
-        return await connect()
-      } catch (error) {
-        if (choice === before) throw error
-        return connect()
+      let wasTlsRefused = false
+      for (;;) {
+        try {
+          return await connect()
+        } catch (error) {
+          const refused = refusals.get(error as Error)
+          if (refused === undefined || (refused === 'plain' && wasTlsRefused)) throw error
+          wasTlsRefused ||= refused === 'tls'
+        }
       }
     },
   }
