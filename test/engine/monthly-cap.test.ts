@@ -60,9 +60,9 @@ eachStore('a monthly cap', (openStore, database) => {
     expect(await isGranted(lasting(10))).toBe(true)
     await settle()
     await advance(store, hour)
-    const { message } = await ask(lasting(24))
+    const { message, details } = await ask(lasting(24))
     expect(message).toContain('30.00 USD is spent, live leases can still cost 270.00 USD, and this one can cost 720.00 USD')
-    const fitting = parseDuration(/--ttl (\S+)/.exec(message)[1]).milliseconds
+    const fitting = details.fittingTtlSeconds * 1000
     expect(await isGranted(lasting((fitting + minute) / hour))).toBe(false)
     expect(await isGranted(lasting(fitting / hour))).toBe(true)
     expect((await ask(lasting(1))).message).toContain('No TTL fits')
@@ -92,6 +92,14 @@ eachStore('a monthly cap', (openStore, database) => {
     expect(await isGranted(lasting(7))).toBe(false)
     expect(await isGranted(lasting(6))).toBe(true)
     expect((await ask(lasting(6))).message).toContain('in 2031-01')
+  })
+
+  it('advises a TTL that still fits minutes later, when more of it falls in the next month', async () => {
+    const { store, ask, isGranted } = await world({ at: february - 6 * hour })
+    const { message, details } = await ask(lasting(24))
+    await advance(store, 5 * minute)
+    expect(await isGranted(lasting(details.fittingTtlSeconds / 3600))).toBe(false)
+    expect(await isGranted(lasting(parseDuration(/--ttl (\S+)/.exec(message)[1]).milliseconds / hour))).toBe(true)
   })
 
   it('refuses no extension, and counts it for the next lease', async () => {

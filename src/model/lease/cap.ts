@@ -42,6 +42,12 @@ export const findExcess = (capMicros: number, months: readonly MonthLoad[], leas
   return null
 }
 
+/** A tenth less than what fits now, because idle pools, retained boxes and the month's end shrink the room while the user retries. */
+const advisedTtl = (fittingSeconds: number): string => {
+  const minutes = Math.max(1, Math.floor((fittingSeconds * 0.9) / 60))
+  return formatDuration(minutes * 60_000).replaceAll(' ', '')
+}
+
 export const excessRefusal = (project: string, cap: { amount: number; currency: string }, excess: Excess): LeaseholdError => {
   const { amount, currency } = cap
   const { fittingTtlSeconds } = excess
@@ -49,7 +55,7 @@ export const excessRefusal = (project: string, cap: { amount: number; currency: 
   const month = new Date(excess.startsAt).toISOString().slice(0, 7)
   const figures = `${money(excess.spentMicros)} is spent, live leases can still cost ${money(excess.committedMicros)}, and this one can cost ${money(excess.leaseMicros)}`
   const steps = [
-    fittingTtlSeconds > 0 ? `Pass --ttl ${formatDuration(fittingTtlSeconds * 1000).replaceAll(' ', '')} or less` : 'No TTL fits',
+    fittingTtlSeconds > 0 ? `Pass --ttl ${advisedTtl(fittingTtlSeconds)} or less` : 'No TTL fits',
     ...(excess.committedMicros > 0 ? ['Stopping a lease frees its share'] : []),
     `To raise the cap, ${raiseCapAdvice(project, currency)}`,
   ]
