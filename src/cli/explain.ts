@@ -1,7 +1,7 @@
 /** `leasehold explain ID`: whether something will be deleted, when and why. */
 import type { Command } from 'commander'
 import { ApiError } from '../client/errors.ts'
-import { readExplanation } from '../leasing/explanation.ts'
+import { readExplanation, warnOfSharedHold } from '../leasing/explanation.ts'
 import { otherModeText } from '../leasing/mode.ts'
 import { reportEarlierEdits } from '../leasing/unreturned.ts'
 import { resolveThisTree } from '../leasing/work-tree.ts'
@@ -60,5 +60,7 @@ export const define = (command: Command, cli: Cli): void => {
     if (elsewhere) cli.warn(elsewhere)
     const subject = isPreview ? `${explanation.subject}, as it would be afterwards (nothing was changed)` : explanation.subject
     cli.show(flags, explanation, () => explanationText(cli, { ...explanation, subject }, flags['verbose'] === true))
+    const holdIds = action.afterLift ? [action.afterLift] : explanation.heldBack.flatMap(({ holdID }) => holdID ?? [])
+    for (const id of new Set(holdIds)) await warnOfSharedHold(session, id, cli.warn)
   })
 }

@@ -3,6 +3,7 @@ import { ApiError, messageOf } from '../client/errors.ts'
 import { segment } from '../client/index.ts'
 import { eachBounded } from '../lib/bounded.ts'
 import { autoCleanupMs, type Session } from './session.ts'
+import { sharedHoldWarning, type LiftPreview } from '../model/keeping/lift.ts'
 import type { ExplanationView, ForecastView, MachineView } from '../model/wire/index.ts'
 
 /** A resource without a record is looked up at its provider, which may take a listing. */
@@ -44,6 +45,17 @@ export const readForecast = async (session: Session, leaseId: string, warn: Warn
   } catch (error) {
     if (!isExpected(session, error)) warn(`could not read the forecast of ${leaseId}: ${messageOf(error)}`)
     return undefined
+  }
+}
+
+/** A forecast describes one machine, but its hold can keep others too. Direct mode and older coordinators have no preview of a lift. */
+export const warnOfSharedHold = async (session: Session, holdId: string, warn: Warn): Promise<void> => {
+  if (session.direct) return
+  try {
+    const warning = sharedHoldWarning(holdId, await session.client.get<LiftPreview>(`/v1/holds/${segment(holdId)}/machines`))
+    if (warning !== null) warn(warning)
+  } catch (error) {
+    if (!isExpected(session, error)) warn(`could not read which machines hold ${holdId} covers: ${messageOf(error)}`)
   }
 }
 

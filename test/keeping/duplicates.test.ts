@@ -73,6 +73,21 @@ describe("a lease's duplicate", () => {
     expect((await e.cli(`explain ${duplicate}`)).out).toContain('[protected.hold]')
   })
 
+  it("is explained with the lease's own machine, once the lift of their hold would delete that", async () => {
+    const e = await open('report')
+    const { lease, machine } = await e.leak()
+    const { id } = await addHold(e.context, root, { targetType: 'lease', targetID: lease.id, reason: 'wanted' })
+    await e.sweep(3)
+    const warnings = async () => [(await e.cli(`explain ${duplicate}`)).err, (await e.cli(`explain ${duplicate} --after-lift ${id}`)).err]
+    expect(await warnings()).toEqual(['', ''])
+    await e.cli(`stop ${lease.id}`)
+    const warning = expect.stringContaining(`covers 2 machines, and lifting it starts the deletion of ${lease.slug} (${machine})\n`)
+    expect(await warnings()).toEqual([warning, warning])
+    await e.cli(`hold remove ${id}`)
+    await e.pass(1)
+    expect([e.exists('i-00000001'), e.exists(machine)]).toEqual([true, false])
+  })
+
   it("does not end the warning about the backstop of the lease's own machine", async () => {
     const e = await open('report')
     const { lease, machine } = await e.leak()

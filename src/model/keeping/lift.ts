@@ -26,3 +26,12 @@ export interface LiftPreview {
   /** The first 20, those that would be deleted first. `key` is what to pass to `explain`. */
   machines: { key: string; name: string; cloudID: string; outcome: LiftOutcome }[]
 }
+
+/** Null if the lift deletes nothing at once, or if the hold covers only one machine, which has its own forecast. */
+export const sharedHoldWarning = (holdId: string, { counts, machines }: LiftPreview): string | null => {
+  const total = liftOutcomes.reduce((sum, outcome) => sum + counts[outcome], 0)
+  if (counts.deleted === 0 || total === 1) return null
+  const names = machines.filter(({ outcome }) => outcome === 'deleted').map(({ name, cloudID }) => `${name} (${cloudID})`)
+  const more = counts.deleted > names.length ? ` and ${counts.deleted - names.length} more` : ''
+  return `hold ${holdId} covers ${total} machines, and lifting it starts the deletion of ${names.join(', ')}${more}`
+}
