@@ -34,7 +34,7 @@ it.runIf(tier === 'release')("gives one answer about the tour's orphan, before a
   await ok('warmup --backend sim --slug twice')
   await fault('clear')
   await ok('explain i-00000001')
-  const orphans = () => ok('sweep --backend sim').then(() => json('machines --kind orphan'))
+  const orphans = () => ok('sweep --backend sim').then(() => json('findings --code orphan'))
   await expect.poll(orphans, { interval: 1000 }).toHaveLength(1)
   const [{ cloudID, forecast }] = await json('machines --kind orphan')
   expect(forecast.ends).toEqual((await json(`explain ${cloudID}`)).forecast.ends)

@@ -63,6 +63,18 @@ describe("a lease's duplicate", () => {
     expect(await mentions(e, lease)).toEqual(unnamed)
   })
 
+  it('has its sweep and backstop in the list of machines before it is classified, and its hold', async () => {
+    const e = await open('delete')
+    await e.leak()
+    await runSweep(e.engine, root)
+    expect(await e.findings()).toEqual([])
+    const listed = async () => JSON.parse((await e.cli('machines --kind orphan --json')).out)[0].forecast
+    const { ends } = JSON.parse((await e.cli(`explain ${duplicate} --json`)).out).forecast
+    expect((await listed()).ends).toMatchObject([{ by: 'sweep', condition: 'found-orphaned' }, ends.at(-1)])
+    await e.hold({ target: duplicate })
+    expect((await listed()).blocked).toContain('hold')
+  })
+
   it('is found while a hold blocks the deletion of the lease, which keeps it too', async () => {
     const e = await open('delete')
     const { lease } = await e.leak()

@@ -1,20 +1,24 @@
 /** The forecasts of a list's rows: what `explain` would say from the records alone. No provider is called. */
 import { forecastOf, type Outlook } from '../../model/explain/forecast.ts'
 import { forecastView } from '../../model/explain/forecast-text.ts'
+import { undecided } from '../../model/explain/sweep-outlook.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import type { FindingView, ForecastView, LeaseView } from '../../model/wire/index.ts'
+import { attemptById } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { machinesNamed, type MachineRow } from '../../store/running.ts'
+import type { Session } from '../../store/store.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { loadWatched, type Watched } from '../groups/watched.ts'
 import { hasCode } from '../leases/named-boxes.ts'
 import { liveOutlook } from './conclude.ts'
 import { explainNamed } from './index.ts'
+import { loadOwner } from './owner.ts'
 import { resolveKey } from './resolve.ts'
-import { backstopOf, hasAccountProblem } from './scene.ts'
+import { backstopOf, blocksOfAttempt, hasAccountProblem, loadScene, withBackstopOf } from './scene.ts'
 import { sharingReads } from './shared-reads.ts'
 
 interface Subject {
@@ -22,6 +26,7 @@ interface Subject {
   key: string
   attemptId?: string
   isLeased?: boolean
+  members?: { location: string; nativeId: string }[]
 }
 
 const loadMachines = async (context: EngineContext, rows: readonly Subject[], now: number): Promise<Watched[]> => {
@@ -54,18 +59,30 @@ const plainOutlooks = async (context: EngineContext, rows: readonly Subject[], n
   return outlooks
 }
 
+/** A duplicate that was too young to be classified has no finding, but its attempt shows what blocks it and when its backstop fires. */
+const unclassifiedOutlook = async (session: Session, context: EngineContext, row: Subject, now: number): Promise<Outlook | undefined> => {
+  const attempt = row.attemptId === undefined ? undefined : await attemptById(session, row.attemptId)
+  const owner = attempt && (await loadOwner(session, attempt.ref, now))
+  if (!owner) return undefined
+  const scene = await loadScene(session, context, owner, now)
+  const outlook: Outlook = { ...undecided(scene), blocks: blocksOfAttempt(scene, attempt, row.members) }
+  return withBackstopOf(scene, { outlook }, { attempt, isPostponed: false }).outlook
+}
+
 /** In the order of the rows. */
 const forecastsOf = async (context: EngineContext, actor: Actor, rows: readonly Subject[]): Promise<ForecastView[]> => {
   const now = await context.store.now()
   const plain = await plainOutlooks(context, rows, now)
   return context.store.read(async (own) => {
     const session = sharingReads(own)
-    const explainedOutlook = async ({ key, attemptId }: Subject): Promise<Outlook | undefined> => {
+    const explainedOutlook = async (row: Subject): Promise<Outlook | undefined> => {
+      const { key, attemptId } = row
       const named = await resolveKey(session, actor, key, now).catch((error: unknown) => {
         // Two accounts have a machine of that name.
         if (!hasCode(error, 'bad_request')) throw error
         return attemptId === undefined ? ({ kind: 'nothing' } as const) : resolveKey(session, actor, attemptId, now)
       })
+      if (named.kind === 'nothing') return unclassifiedOutlook(session, context, row, now)
       return (await explainNamed(session, context, actor, named, now))?.outlook
     }
     const forecasts: ForecastView[] = []
@@ -80,7 +97,12 @@ const forecastsOf = async (context: EngineContext, actor: Actor, rows: readonly 
 export type ForecastRow = MachineRow & { forecast: ForecastView }
 
 export const withMachineForecasts = async (context: EngineContext, actor: Actor, rows: readonly MachineRow[]): Promise<ForecastRow[]> => {
-  const subjects = rows.map((row) => ({ key: row.stray_key ?? row.subject, attemptId: row.attempt_id, isLeased: row.kind === 'lease' }))
+  const subjects = rows.map((row) => ({
+    key: row.stray_key ?? row.subject,
+    attemptId: row.attempt_id,
+    isLeased: row.kind === 'lease',
+    members: [{ location: row.location, nativeId: row.native_id }],
+  }))
   const forecasts = await forecastsOf(context, actor, subjects)
   return rows.map((row, at) => ({ ...row, forecast: forecasts[at] as ForecastView }))
 }
