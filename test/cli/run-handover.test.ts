@@ -111,6 +111,7 @@ it('tells the next command of a deletion that failed later, and the watcher retr
   expect((await cli('run --slug box -- true')).err).toContain('will verify')
   await until(() => readPass(watcher.passFile)?.error, 'the watcher records the failure', 60_000)
   expect((await cli('list')).err).toMatch(/\(box\) should be gone, but may still be billed, because .*server_error.*"leasehold stop lh_/)
+  expect((await cli('explain box')).out).toMatch(/Blocked by: +failed deletion .*server_error/)
   allowKeys()
   const retry = () => {
     if (watcher.isAlive()) watcher.wakeAt(0)

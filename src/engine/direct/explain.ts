@@ -14,6 +14,7 @@ import { keepsFiles } from '../../model/lease/stopped.ts'
 import type { ExplanationView } from '../../model/wire/index.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { providerOf } from '../context.ts'
+import { lastFailure } from '../explain/conclude-removal.ts'
 import { explainSubject, explanationView } from '../explain/index.ts'
 import { leaseNode } from '../explain/owner-tree.ts'
 import { conclusionNode } from '../explain/types.ts'
@@ -109,7 +110,8 @@ export const explainDirect = async (runtime: DirectRuntime, key: string, graceMs
   const { outlook } = explained
   if (record === null || isGone(record) || outlook === undefined || outlook.standing === 'saved' || outlook.standing === 'unmanaged')
     return explanationView(key, explained, now)
-  const heldBack = explained.heldBack.filter(({ kind }) => kind !== undefined && kind !== 'mode')
+  const blocks = explained.heldBack.filter(({ kind }) => kind !== undefined && kind !== 'mode')
+  const heldBack = [...blocks, ...record.removals.flatMap(lastFailure)]
   const hasExpired = explained.reason === 'tracked.bound' && record.lease.keep === 0 && record.lease.expires_at <= now
   const evidence = explained.tree.children.map((one) => (one.source === 'lease' ? leaseNode(record.lease, 'expired') : one))
   const tree = hasExpired ? conclusionNode({ ...explained, text: 'The lease has expired.' }, now, evidence) : explained.tree

@@ -48,7 +48,7 @@ const orClose = ({ id, cause, state, started_at: startedAt, held_by: heldBy }: R
     ? [{ ...step(`admin removals close ${id} --reason TEXT`, 'or abandon the deletion'), abandons: true }]
     : []
 const errorOf = (row: RemovalRow): string => row.error ?? 'no reason recorded'
-const lastFailure = (row: RemovalRow): Blocker[] => {
+export const lastFailure = (row: RemovalRow): Blocker[] => {
   const what = `failed deletion (consecutive failures: ${row.failures}): ${errorOf(row)}`
   return row.failures === 0 ? [] : [{ what: row.retry_at === null ? what : `${what}; backing off`, until: row.retry_at }]
 }
