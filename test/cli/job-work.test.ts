@@ -122,6 +122,19 @@ const playsDays = (open, inNewBox = 'test ! -e data.signal') => {
     expect([sh(root, 'tail -n 1 rescued/big.signal/model'), await stop()]).toEqual(['10000\n', ['changed/small.signal:1']])
   })
 
+  it(`the advice about a job's declared download loses none of its other files`, slow, async () => {
+    const { cli, ok, id, stop } = await begin(
+      open,
+      'jobs: {train: {run: echo 1 | tee model.signal log.signal, download: [model.signal]}}\\n',
+    )
+    await ok('run --detach --job train')
+    await ok('logs . --follow')
+    const [copy, ...others] = advised((await cli('stop .')).err)
+    expect(others).toEqual(['stop .', `stop ${await id()}`])
+    await ok(copy.replace(/\S+$/, '../rescued/'))
+    expect(await stop()).toEqual(['changed/log.signal:1'])
+  })
+
   it('"stop ." copies an ignored file that keeps changing', slow, async () => {
     const { ok, job, stop } = await begin(open, 'jobs: {dev: {run: "while echo line >> log.signal; do sleep 0.01; done", watch: true}}\\n')
     await job('true')

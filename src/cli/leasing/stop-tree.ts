@@ -1,4 +1,5 @@
 /** When `stop .` and `stop --reuse` refuse, and which boxes they name afterwards. */
+import { hasHadJob } from '../../box/detached/record.ts'
 import { copyUnsavedAdvice } from '../../box/tree/unsaved-edits.ts'
 import { unsavedOf } from '../../box/unsaved.ts'
 import type { Holder } from '../../leasing/holder.ts'
@@ -12,7 +13,7 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { gatherStays } from '../../store/stays.ts'
 import { usageError } from '../support/errors.ts'
 
-const unfetchedText = async (holder: Holder, lease: LeaseView): Promise<string> => {
+const unfetchedText = async (holder: Holder, lease: LeaseView, deleter: 'stop_named' | 'stop_tree'): Promise<string> => {
   const abandoned = await unsavedOf(holder, lease).abandoned()
   const results = abandoned.map(({ result }) => result).filter((result) => awaitsFetch(result, { isCi: isCi(holder.environment) }))
   const edits = results.filter((result) => result.kind === 'edits')
@@ -20,7 +21,12 @@ const unfetchedText = async (holder: Holder, lease: LeaseView): Promise<string> 
   const problems = unreturnedTexts(holder, lease, edits)
   if (downloads.length > 0)
     problems.push(`${lease.id} may have results that a download did not save. ${copyUnsavedAdvice(lease.id, downloads)}`)
-  return `${problems.join('. ')}. Afterwards, or to discard them, run "leasehold stop ${lease.id}"`
+  // A stop by id would delete the job's other files without a copy.
+  const next =
+    deleter === 'stop_tree' && hasHadJob(holder, lease)
+      ? `Then repeat "leasehold stop .", which copies the job's other files. To discard all files,`
+      : 'Afterwards, or to discard them,'
+  return `${problems.join('. ')}. ${next} run "leasehold stop ${lease.id}"`
 }
 
 /** @param box a retained box keeps its files, so only a use refuses that */
@@ -40,7 +46,7 @@ export const requireStoppable = async (
   const reasons = reasonsFor(deleter, stays).filter((one) => box === 'delete' || one === 'in_use' || one === 'open')
   const [reason] = reasons
   if (reason === undefined) return
-  if (reasons.includes('awaiting_fetch')) throw usageError(`nothing was stopped: ${await unfetchedText(holder, lease)}`)
+  if (reasons.includes('awaiting_fetch')) throw usageError(`nothing was stopped: ${await unfetchedText(holder, lease, deleter)}`)
   const read =
     reason === 'job' ? `Read its output with "leasehold logs ${lease.id} --follow" and save the files that you need, or delete` : 'Delete'
   throw usageError(`nothing was stopped: ${lease.slug} ${stayReasons[reason]}. ${read} the box with ${stopAdvice(lease)}`)
