@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { bootedAt } from '../../src/leasing/direct/watcher.ts'
 import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
 import { guardAccount, startGcp } from '../support/gcp/server.ts'
@@ -11,6 +11,7 @@ import { addBackend } from '../support/guest/cloud.ts'
 import { keepPunctual } from '../support/watcher.ts'
 import { boxAt } from './boxes/box.ts'
 import { runHere } from '../support/run-here.ts'
+import { sandbox } from './run-cli.ts'
 import { cliInProcess, skipDirectWaits } from './in-process.ts'
 
 const id = 'lh_0123456789ab'
@@ -225,4 +226,22 @@ it('does not say that a retained instance runs once it has stopped', async () =>
   expect(out).toContain('has stopped')
   expect(out).not.toContain('keeps running')
   expect(out).toContain(`stays until "leasehold stop ${id}"`)
+})
+
+it('logs in to a retained instance at the address that it got when it was started again', async () => {
+  const box = sandbox('none')
+  onTestFinished(box.remove)
+  const hosts = []
+  const login = async ({ host }) => {
+    hosts.push(host)
+    return { why: 'the fake has no machine', retry: false }
+  }
+  const run = (words) => box.run(words, { door: async () => ({ login }), now: Date.now })
+  await run(addBackend('gcp', gcp.settings))
+  await run(['warmup', '--provider', 'gcp', '--id', id])
+  await run(['stop', id, '--retain'])
+  const [instance] = gcp.instances.values()
+  instance.networkInterfaces[0].accessConfigs[0].natIP = '127.0.0.2'
+  await run(['cp', `${id}:result`, box.root])
+  expect(hosts).toEqual(['127.0.0.2'])
 })

@@ -197,8 +197,10 @@ export const accessTo = async (
     )
   const known = storedAccess(attempt)
   const expiring = known?.kind === 'exec' && Date.parse(known.expiresAt ?? '') < now + renewEarlyMs
+  // No heartbeat refreshes a retained machine's address, which can change when the machine is started again.
+  const mayHaveMoved = retained && known?.kind === 'ssh'
   const { access: stored, answered } =
-    expiring || renew || (refresh && lease.state === 'active')
+    expiring || renew || (refresh ? lease.state === 'active' : mayHaveMoved)
       ? await refreshAccess(context, lease, attempt, renew ? 'renew' : 'check')
       : { access: known, answered: false }
   const provider = providerOf(context, lease.provider)
