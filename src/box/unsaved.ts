@@ -8,6 +8,7 @@ import type { ClaimStore } from '../store/claims.ts'
 import { type UnsavedRecord, unsavedRecord } from '../store/unsaved.ts'
 import type { Connection } from './connection.ts'
 import type { BoxContext } from './context.ts'
+import { readDetached } from './detached/index.ts'
 import { restoreIdleTimeout } from './idle-timeout.ts'
 import { isInDownload } from './transfer/paths.ts'
 import { isProcessBox } from './transport.ts'
@@ -55,5 +56,15 @@ export const noteFetched = async (context: BoxContext, box: CopiedBox, sources: 
     if (wasCopied('.')) await dropEarlierLabel(context.claims, lease.id)
   } catch (error) {
     context.reporter.warn(`could not update the unsaved results of ${lease.id}: ${messageOf(error)}`)
+  }
+}
+
+/** A path that the box lacks is no unsaved result, unless a detached command can still write it. Never throws. */
+export const noteMissing = async (context: BoxContext, box: CopiedBox, source: string): Promise<void> => {
+  try {
+    const job = 'shell' in box ? await readDetached(box, { signal: AbortSignal.timeout(30_000) }) : null
+    if (!job?.isRunning) await noteFetched(context, box, [source])
+  } catch (error) {
+    context.reporter.warn(`could not update the unsaved results of ${box.lease.id}: ${messageOf(error)}`)
   }
 }

@@ -3,12 +3,13 @@ import { existsSync } from 'node:fs'
 import { isAbsolute, posix, resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import type { BoxContext } from '../box/context.ts'
+import { hasCode } from '../box/errors.ts'
 import { beginSave } from '../box/saves.ts'
 import { copyOutOfStopped } from '../box/stopped-copy.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { noteCopied } from '../box/tree/copied.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
-import { type CopiedBox, noteFetched } from '../box/unsaved.ts'
+import { type CopiedBox, noteFetched, noteMissing } from '../box/unsaved.ts'
 import type { LeaseHandle } from '../leasing/handle.ts'
 import type { Access } from '../model/wire/index.ts'
 import { requireClaim, useBox, type UsedBox } from './leasing/use-box.ts'
@@ -65,7 +66,8 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
     let files = 0
     const noteSaved = from ? await beginSave(context, box) : undefined
     for (const [at, { path }] of sources.entries()) {
-      const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch((error: unknown) => {
+      const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch(async (error: unknown) => {
+        if (from && hasCode(error, 'file_not_found')) await noteMissing(context, box, path)
         throw new CliError(`failed to copy ${path || '.'}: ${messageOf(error)}`)
       })
       // A copy that the next sources may overwrite does not count as saved.

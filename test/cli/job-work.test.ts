@@ -135,6 +135,21 @@ const playsDays = (open, inNewBox = 'test ! -e data.signal') => {
     expect(await stop()).toEqual(['changed/log.signal:1'])
   })
 
+  it.each([
+    ['ends once a copy has shown that the failed job never wrote it', 'exit 1', 0],
+    ['stays if a copy came before the job wrote it', 'echo 1 > model.signal', 2],
+  ])("the refusal over a job's declared download %s", slow, async (_, end, status) => {
+    const { cli, ok } = await begin(open, `jobs: {train: {run: "${waitFor('go')}; ${end}", download: [model.signal]}}\\n`)
+    const copy = async () => expect((await cli('cp .:model.signal ../rescued/')).err).toContain('failed to copy model.signal')
+    await ok('run --detach --job train')
+    await copy()
+    await ok('run --no-sync -- touch go.signal')
+    await cli('logs . --follow')
+    expect((await cli('stop .')).status).toBe(2)
+    if (status === 0) await copy()
+    expect((await cli('stop .')).status).toBe(status)
+  })
+
   it('"stop ." copies an ignored file that keeps changing', slow, async () => {
     const { ok, job, stop } = await begin(open, 'jobs: {dev: {run: "while echo line >> log.signal; do sleep 0.01; done", watch: true}}\\n')
     await job('true')
