@@ -19,7 +19,7 @@ export interface RecordedCommand {
 const root = join(import.meta.dirname, 'fixtures')
 export const releases = readdirSync(root)
 /** Only this release's commands, names, routes and requests are kept and checked. */
-export const latestRelease = 'c9d8d1dc'
+export const latestRelease = '54e1f971'
 /** Releases that had cloud providers, prices and notifications. */
 export const cloudReleases = releases.filter((release) => existsSync(join(root, release, 'sqlite/cloud.json')))
 export const readText = (release: string, name: string): string => readFileSync(join(root, release, name), 'utf8')
