@@ -12,6 +12,7 @@ import { readDetached } from './detached/index.ts'
 import { restoreIdleTimeout } from './idle-timeout.ts'
 import { isInDownload } from './transfer/paths.ts'
 import { isProcessBox } from './transport.ts'
+import { stateFolder } from './tree/box-list.ts'
 import { hasOrphanedCommand } from './tree/running.ts'
 
 /** A stopped box has no connection. */
@@ -59,11 +60,13 @@ export const noteFetched = async (context: BoxContext, box: CopiedBox, sources: 
   }
 }
 
-/** A path that the box lacks is no unsaved result, unless a detached command can still write it. Never throws. */
+/** A path that an ended detached command never wrote is no unsaved result. Never throws. */
 export const noteMissing = async (context: BoxContext, box: CopiedBox, source: string): Promise<void> => {
+  // A sync records its archive before it makes it.
+  if (!('shell' in box) || source.split('/').includes(stateFolder)) return
   try {
-    const job = 'shell' in box ? await readDetached(box, { signal: AbortSignal.timeout(30_000) }) : null
-    if (!job?.isRunning) await noteFetched(context, box, [source])
+    const job = await readDetached(box, { signal: AbortSignal.timeout(30_000) })
+    if (job !== null && !job.isRunning) await noteFetched(context, box, [source])
   } catch (error) {
     context.reporter.warn(`could not update the unsaved results of ${box.lease.id}: ${messageOf(error)}`)
   }

@@ -53,6 +53,9 @@ withDocker('unsaved results', () =>
       const paths = ['.leasehold-tree/replaced-2.tar']
       unsavedRecord(claims.privateFiles(id).folder).add({ kind: 'download', paths })
       expect([(await cli(`cp ${id}:${paths[0]} .`)).status, unsaved()]).toMatchObject([1, [{ paths }]])
+      await ok('run --detach -- true')
+      await ok('logs . --follow')
+      expect([(await cli(`cp ${id}:${paths[0]} .`)).status, unsaved()]).toMatchObject([1, [{ paths }]])
     })
 
     it.runIf(mode === 'direct')('include both records of version 0.4, which a copy from the stopped box ends', async () => {
