@@ -12,7 +12,7 @@ import { refusal } from '../support/hetzner/fake.ts'
 import { isCreate, startHetzner } from '../support/hetzner/server.ts'
 import { commandLines } from '../support/leftovers.ts'
 import { patience, until } from '../support/until.ts'
-import { commandLine, killWithSleeps } from '../support/watcher.ts'
+import { commandLine, killWithSleeps, makePassDue } from '../support/watcher.ts'
 import { sandbox } from './run-cli.ts'
 
 const slow = { timeout: 90_000 * patience }
@@ -106,7 +106,7 @@ it('lets `stop` wait for the verification, also beside the watcher', slow, async
 })
 
 it('tells the next command of a deletion that failed later, and the watcher retries it', slow, async () => {
-  const { cloud, cli, watcher, isClean } = await open()
+  const { cloud, cli, data, watcher, isClean } = await open()
   const allowKeys = cloud.inject(({ method, path }) => method === 'DELETE' && path.startsWith('ssh_keys') && refusal(500, 'server_error'))
   expect((await cli('run --slug box -- true')).err).toContain('will verify')
   await until(() => readPass(watcher.passFile)?.error, 'the watcher records the failure', 60_000)
@@ -114,7 +114,7 @@ it('tells the next command of a deletion that failed later, and the watcher retr
   expect((await cli('explain box')).out).toMatch(/Blocked by: +failed deletion .*server_error/)
   allowKeys()
   const retry = () => {
-    if (watcher.isAlive()) watcher.wakeAt(0)
+    makePassDue(data, 'hetzner')
     watcher.nudge()
     return isClean()
   }

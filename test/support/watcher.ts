@@ -1,4 +1,4 @@
-import { constants, readFileSync, writeFileSync } from 'node:fs'
+import { constants, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { watchedBackends, watcherOf } from '../../src/leasing/direct/watcher.ts'
 import { listPids, processStat } from '../../src/lib/host.ts'
@@ -33,6 +33,17 @@ export const wakeWatcher = (data, backend) => {
     return 'alive'
   } catch (error) {
     return error.code === 'ENOENT' ? 'gone' : 'dead'
+  }
+}
+
+/** Like `wakeAt(0)`, but safe during a pass, which writes the same folder under a lock and may remove it. */
+export const makePassDue = (data, backend) => {
+  const folder = watcherFolder(data, backend)
+  try {
+    writeFileSync(join(folder, 'due-now'), '0\n')
+    renameSync(join(folder, 'due-now'), join(folder, 'due'))
+  } catch (error) {
+    if (error.code !== 'ENOENT') throw error
   }
 }
 
