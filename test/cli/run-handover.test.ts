@@ -171,7 +171,7 @@ it('gives the next lease the same slug, type and location, although the last mac
   expect(cloud.fake.left()).toEqual([0, 0, 0])
 })
 
-it('names the cause if the deletion that fills the quota cannot be finished, and does not repeat the create', slow, async () => {
+it('names the cause if the deletion that fills the quota cannot be finished, and stops repeating the create', slow, async () => {
   const { cloud, cli, data, stallDeletions, claimed } = await open()
   cloud.fake.limits.servers = 1
   stallDeletions()
@@ -180,7 +180,18 @@ it('names the cause if the deletion that fills the quota cannot be finished, and
   fs.writeFileSync(`${data}/claims/${leaseID}.json`, '{')
   const { status, err } = await cli('warmup')
   expect([status, err]).toEqual([1, expect.stringContaining(`an earlier deletion cannot be finished: ${leaseID} was not changed`)])
-  expect(cloud.calls.filter(isCreate)).toHaveLength(2)
+  expect(cloud.calls.filter(isCreate)).toHaveLength(4)
+})
+
+it('replaces a machine that failed to boot, although an earlier deletion cannot be finished', slow, async () => {
+  const { cloud, cli, data, stallDeletions, claimed } = await open()
+  stallDeletions()
+  await cli('run -- true')
+  fs.writeFileSync(`${data}/claims/${claimed()[0]}.json`, '{')
+  const failures = [{ code: 'action_failed', message: 'no power' }]
+  cloud.fake.actionError = (command) => (command === 'start_server' ? failures.pop() : null)
+  expect(await cli('warmup')).toMatchObject({ status: 0, err: expect.not.stringContaining('quota') })
+  expect(cloud.calls.filter(isCreate)).toHaveLength(3)
 })
 
 it('does not wait at a quota that a machine in use fills', slow, async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { canHandOver, hasReachedMachine } from '../../src/model/direct/handover.ts'
+import { canHandOver, hasReachedMachine, needForRoom } from '../../src/model/direct/handover.ts'
 import { topology as aws } from '../../src/providers/aws/resources.ts'
 import { topology as azure } from '../../src/providers/azure/resources.ts'
 import { topology as gcp } from '../../src/providers/gcp/resources.ts'
@@ -56,4 +56,21 @@ it.each([
   ['only the delete of another member is accepted', 'key-pair', {}, false],
 ])('whether a removal has reached the machine if %s', (_, group, row, expected) => {
   expect(hasReachedMachine(factsOf('aws', group, row).removals[0], 'instance')).toBe(expected)
+})
+
+const [failed, rejected, next] = [
+  { rejection: null, called_at: 1 },
+  { rejection: 'capacity', called_at: 1 },
+  { rejection: null, called_at: null },
+]
+
+it.each([
+  ['a first attempt', [next], 'none'],
+  ['another placement', [failed, failed, rejected, next], 'none'],
+  ['a repeat that has been called', [failed, failed], 'none'],
+  ['a repeat', [failed, next], 'possible'],
+  ['the last usual repeat, after other placements', [rejected, rejected, failed, failed, next], 'possible'],
+  ['a repeat that only a quota allows', [failed, failed, failed, next], 'certain'],
+])('decides the need for room before %s', (_name, attempts, need) => {
+  expect(needForRoom(attempts)).toBe(need)
 })

@@ -1,7 +1,7 @@
 /** A deletion that the provider has accepted, and that its command has left to the watcher. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
-import { canHandOver } from '../../model/direct/handover.ts'
+import { canHandOver, needForRoom } from '../../model/direct/handover.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'
 import { earlierDeletions } from '../../store/removals.ts'
 import { sealAll } from '../background/seal.ts'
@@ -55,12 +55,12 @@ export const awaitWatcher = async (runtime: DirectRuntime, leaseID: string): Pro
 
 /**
  * Before a create is repeated in the same placement, finishes the deletions that may still count against the account's quota.
- * @throws if it can follow none of them
+ * @throws if the quota is full, and it can follow none of them
  */
 export const makeRoom = async (runtime: DirectRuntime, record: LeaseRecord, signal: AbortSignal): Promise<void> => {
   const { lease, attempt, attempts } = record
-  const isRepeat = attempts.at(-2)?.rejection === null && attempt.called_at === null && lease.state === 'provisioning'
-  if (!isRepeat) return
+  const need = needForRoom(attempts)
+  if (lease.state !== 'provisioning' || need === 'none') return
   const { store } = runtime.context
   const query = { scope: attempt.scope, orderedBefore: lease.created_at, underWayAt: await store.now() }
   const leaseIDs = await store.read((session) => earlierDeletions(session, query))
@@ -68,6 +68,6 @@ export const makeRoom = async (runtime: DirectRuntime, record: LeaseRecord, sign
   await deleteLeftovers(runtime, record)
   const results = await Promise.allSettled(leaseIDs.map((id) => followDeletion(runtime, id, signal)))
   const causes = results.flatMap((result) => (result.status === 'rejected' ? [errorText(result.reason)] : []))
-  if (causes.length === leaseIDs.length)
+  if (need === 'certain' && causes.length === leaseIDs.length)
     throw new Error(`the account's quota is full, and an earlier deletion cannot be finished: ${causes.join('; ')}`)
 }

@@ -1,4 +1,5 @@
-/** When a direct `run` may leave the rest of a deletion to the watcher. */
+/** When a direct `run` may leave the rest of a deletion to the watcher, and when a create waits for such a deletion. */
+import { mostAttempts } from '../provision/index.ts'
 import { boundMembers, progressOf, type RemovalRecord } from '../removal/record.ts'
 
 /** The provider has accepted a delete, or a member is gone already. */
@@ -32,4 +33,17 @@ export const canHandOver = ({ removals, machineID, freeKinds, isOnDedicatedHost,
   const [machine, ...others] = boundMembers(removal)
   if (machine === undefined || !hasReachedMachine(removal, machineID)) return false
   return others.every(({ kind, nativeId }) => freeKinds.includes(kind) || machine.takesAlong?.includes(nativeId) === true)
+}
+
+/**
+ * Whether a create finishes the account's earlier deletions before its next call, because they may still count against the quota.
+ * Any failure may repeat a placement, but only a full quota repeats it beyond the usual number of attempts.
+ */
+export const needForRoom = (
+  attempts: readonly { rejection: string | null; called_at: number | null }[],
+): 'none' | 'possible' | 'certain' => {
+  const isRepeat = attempts.at(-2)?.rejection === null && attempts.at(-1)?.called_at === null
+  if (!isRepeat) return 'none'
+  const counted = attempts.filter(({ rejection }) => rejection === null)
+  return counted.length > mostAttempts ? 'certain' : 'possible'
 }
