@@ -71,6 +71,8 @@ const openSite = async (backendsIn, env = {}) => {
     return stdout + stderr
   }
   await start(original.target)
+  // A coordinator does not wait long for a slow cloud before it serves.
+  await until(async () => (await call('GET', '/v1/backends')).backends.length > 0, 'the declared backend exists')
   return {
     call,
     attempt,
